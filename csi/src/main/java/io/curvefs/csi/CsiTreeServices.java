@@ -50,7 +50,7 @@ final class CsiTreeServices implements TreeServices, AutoCloseable {
     this.meta = meta;
     this.quotas = new QuotaEnforcer(namespace, meta, file -> null);
     this.batchQuotas = new BatchQuotaEnforcer(namespace, quotas);
-    this.listingFilter = new ListingFilter(namespace, meta, false);
+    this.listingFilter = new ListingFilter(namespace, false);
     this.objects =
         S3ObjectStore.open(
             new BucketLocationSupplier(meta::fileSystem), S3ConnectionLimits.DEFAULTS);

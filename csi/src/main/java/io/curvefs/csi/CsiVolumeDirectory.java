@@ -92,11 +92,6 @@ final class CsiVolumeDirectory implements AutoCloseable {
   }
 
   private InodeId ensureParent() throws IOException {
-    if (!meta.supportsExtendedFeatures()) {
-      throw new CsiException(
-          Status.Code.FAILED_PRECONDITION,
-          "some metaservers run an older version without quotas: upgrade all of them");
-    }
     InodeId parent = InodeId.ROOT;
     for (String name : handle.names().subList(0, handle.names().size() - 1)) {
       parent = session.ensureDirectory(parent, name, Create.newBuilder().setMode(PARENT_MODE));

@@ -98,8 +98,7 @@ public final class BackupCommand extends MetaServerRequestCommand {
 
   private static BackupSummary backUp(
       AdminClient client, List<FileSystem> held, AtomicFileReplacement whole) throws IOException {
-    BackupHolds.CoordinatorCall coordinator =
-        request -> client.callCoordinatorIfSupported(request, "upgrade them, or omit --hold");
+    BackupHolds.CoordinatorCall coordinator = request -> client.callCoordinator(request);
     try (BackupHolds holds =
         BackupHolds.begin(Scheduler.SYSTEM, coordinator, ObjectHold.Kind.MANUAL_BACKUP, held)) {
       BackupSummary saved;

@@ -3,7 +3,6 @@ package io.curvefs.cli.clone;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.CommandTimeouts;
-import io.curvefs.cli.quota.AbstractQuotaCommand;
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.terminal.TerminalDetector;
@@ -74,9 +73,6 @@ public final class PerFileClone {
             "'"
                 + spec.fileSystem()
                 + "' is on volumes, where files cannot share blocks: copy the data with 'cp -a'");
-      }
-      if (!routing.getPosixFeatures()) {
-        throw new IOException("cloning is unavailable because " + AbstractQuotaCommand.UPGRADE);
       }
     } catch (ErrorCodeException e) {
       // Users of the mount need no token: skip this check, and let the mount share what it can.

@@ -51,10 +51,7 @@ public final class BalanceCommand {
   private BalanceCommand() {}
 
   static BalanceReply send(AdminClient client, BalanceRequest.Builder request) throws IOException {
-    return client
-        .callCoordinatorIfSupported(
-            CoordinateRequest.newBuilder().setBalance(request), "upgrade them")
-        .getBalance();
+    return client.callCoordinator(CoordinateRequest.newBuilder().setBalance(request)).getBalance();
   }
 
   private static BalanceReply send(MetaServerRequestCommand command, BalanceRequest.Builder request)

@@ -77,7 +77,7 @@ final class BalanceConfigCommand extends MetaServerRequestCommand {
     try (AdminClient client = connect()) {
       CoordinateRequest.Builder request =
           CoordinateRequest.newBuilder().setBalanceLimits(BalanceLimits.getDefaultInstance());
-      limits = client.callCoordinatorIfSupported(request, "upgrade them").getBalanceLimits();
+      limits = client.callCoordinator(request).getBalanceLimits();
       if (!wanted.equals(BalanceLimits.getDefaultInstance())) {
         limits =
             client

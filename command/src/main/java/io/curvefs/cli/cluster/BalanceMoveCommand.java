@@ -80,10 +80,7 @@ final class BalanceMoveCommand extends MetaServerRequestCommand {
 
   private static ReplicaMove send(AdminClient client, MoveReplicaRequest.Builder request)
       throws IOException {
-    return client
-        .callCoordinatorIfSupported(
-            CoordinateRequest.newBuilder().setMoveReplica(request), "upgrade them")
-        .getMove();
+    return client.callCoordinator(CoordinateRequest.newBuilder().setMoveReplica(request)).getMove();
   }
 
   private static ReplicaMove await(

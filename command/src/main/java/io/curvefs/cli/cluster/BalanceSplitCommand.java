@@ -39,9 +39,6 @@ final class BalanceSplitCommand extends MetaServerRequestCommand {
     try (AdminClient client = connect()) {
       BalanceReply status =
           BalanceCommand.send(client, BalanceRequest.newBuilder().setGroup(group));
-      if (!status.hasSettled()) {
-        throw new IOException("the metaservers run an older version: upgrade them");
-      }
       SplitGroupRequest.Builder request =
           SplitGroupRequest.newBuilder().setGroup(group).addAllMoved(status.getHalfList());
       GroupSplit split =

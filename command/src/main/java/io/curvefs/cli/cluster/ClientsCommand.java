@@ -48,10 +48,9 @@ public final class ClientsCommand extends MetaServerRequestCommand {
 
   /** Lists the clients of the named file system, or of all for an empty name. */
   static CoordinateReply listClients(AdminClient client, String fileSystem) throws IOException {
-    return client.callCoordinatorIfSupported(
+    return client.callCoordinator(
         CoordinateRequest.newBuilder()
-            .setListClients(ListFsRequest.newBuilder().setName(fileSystem)),
-        "upgrade them; until then 'curvefs fs info' shows the mounts");
+            .setListClients(ListFsRequest.newBuilder().setName(fileSystem)));
   }
 
   @Override

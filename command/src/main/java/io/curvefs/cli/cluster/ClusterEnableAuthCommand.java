@@ -4,7 +4,6 @@ import io.curvefs.admin.support.AdminClient;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.AuthStage;
 import io.curvefs.proto.AuthState;
 import io.curvefs.proto.Client;
@@ -31,7 +30,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
-import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -71,15 +69,11 @@ public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
   public Integer call() throws IOException, InterruptedException {
     try (AdminClient client = connect();
         RpcClient anonymous = new RpcClient(1, ClientCredentials.anonymous())) {
-      Map<HostPort, AuthState> open =
-          serversWithoutAuth(anonymous, servers(client, ServerFeatures.TOKENS));
+      Map<HostPort, AuthState> open = serversWithoutAuth(anonymous, servers(client));
       if (open.isEmpty()) {
         System.out.println("authentication is already enabled");
         return 0;
       }
-      requireNone(
-          clients(client, ClusterEnableAuthCommand::lacksTokenSupport),
-          "run a version without token support: upgrade and remount them");
       KeyMaterial key =
           open.values().stream()
               .filter(AuthState::hasKey)
@@ -100,25 +94,15 @@ public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
     }
   }
 
-  private static boolean lacksTokenSupport(Client client) {
-    return client.getSession().getVersion().isEmpty();
-  }
-
-  /** Returns the metaservers, all of which must have reported at least this feature level. */
-  static List<ServerInfo> servers(AdminClient client, int features) throws IOException {
+  /** Returns the metaservers, all of which must have been started once. */
+  static List<ServerInfo> servers(AdminClient client) throws IOException {
     Routing routing = client.route("", AdminClient.DEFAULT_TIMEOUT);
-    Set<Integer> unfit = new TreeSet<>();
-    routing.getGroupsList().forEach(group -> unfit.addAll(group.getServersList()));
-    routing.getServersList().forEach(server -> unfit.add(server.getId()));
-    routing.getServersList().stream()
-        .filter(server -> server.getFeatures() >= features)
-        .map(ServerInfo::getId)
-        .forEach(unfit::remove);
-    if (!unfit.isEmpty()) {
+    Set<Integer> missing = new TreeSet<>();
+    routing.getGroupsList().forEach(group -> missing.addAll(group.getServersList()));
+    routing.getServersList().forEach(server -> missing.remove(server.getId()));
+    if (!missing.isEmpty()) {
       throw new IOException(
-          "metaservers "
-              + unfit
-              + " run an older version or have never been started: start this version on each first");
+          "metaservers " + missing + " have never been started: start them first");
     }
     return routing.getServersList();
   }
@@ -184,10 +168,9 @@ public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
     Deadline deadline = Deadline.in(MOUNTS_TIMEOUT);
     int lastReported = 0;
     while (true) {
-      List<Client> left = clients(client, one -> !one.getCaller().hasGrant());
-      if (left.stream().allMatch(ClusterEnableAuthCommand::lacksTokenSupport)
-          || deadline.hasPassed()) {
-        requireNone(left, "have not obtained a token: check their logs and run this command again");
+      List<Client> left = clientsWithoutToken(client);
+      if (left.isEmpty() || deadline.hasPassed()) {
+        requireNone(left);
         return;
       }
       if (left.size() != lastReported) {
@@ -198,21 +181,21 @@ public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
     }
   }
 
-  private static List<Client> clients(AdminClient client, Predicate<Client> wanted)
-      throws IOException {
-    return ClientsCommand.listClients(client, "").getClientsList().stream().filter(wanted).toList();
+  private static List<Client> clientsWithoutToken(AdminClient client) throws IOException {
+    return ClientsCommand.listClients(client, "").getClientsList().stream()
+        .filter(one -> !one.getCaller().hasGrant())
+        .toList();
   }
 
-  private void requireNone(List<Client> clients, String why) throws IOException {
+  private void requireNone(List<Client> clients) throws IOException {
     if (!clients.isEmpty() && !force) {
       String names =
           clients.stream()
               .map(one -> one.getSession().getHost() + ":" + one.getSession().getMountPoint())
               .collect(Collectors.joining(", "));
       throw new IOException(
-          ("authentication was not enabled because these mounts %s, or disconnect them with"
-                  + " --force: %s")
-              .formatted(why, names));
+          "authentication was not enabled because these mounts have not obtained a token: check their logs and run this command again, or disconnect them with --force: "
+              + names);
     }
   }
 }

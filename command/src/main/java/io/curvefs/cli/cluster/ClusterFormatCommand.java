@@ -52,11 +52,7 @@ final class ClusterFormatCommand extends MetaServerRequestCommand {
         wanted.setFormatHold(0);
       }
       CoordinateRequest.Builder request = CoordinateRequest.newBuilder().setBalanceLimits(wanted);
-      int limit =
-          client
-              .callCoordinatorIfSupported(request, "upgrade them")
-              .getBalanceLimits()
-              .getFormatHold();
+      int limit = client.callCoordinator(request).getBalanceLimits().getFormatHold();
       Routing routing = routing(client);
       FormatHold format = new FormatHold(routing.getFormatVersion(), limit);
       if (json) {

@@ -6,7 +6,6 @@ import io.curvefs.admin.support.DurationFormat;
 import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.AuthState;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
@@ -44,7 +43,6 @@ import picocli.CommandLine.Option;
           + " interrupted, run the command again."
     })
 final class ClusterRotateKeyCommand extends MetaServerRequestCommand {
-  private static final String UPGRADE = "upgrade all of them";
   private static final String ALL_UP =
       "all metaservers must be up, and accept this user's token as an admin token";
   private static final String UNFINISHED =
@@ -70,8 +68,7 @@ final class ClusterRotateKeyCommand extends MetaServerRequestCommand {
     int graceSeconds = grace == null ? 0 : DurationFormat.seconds("--grace", grace);
     try (AdminClient client = connect()) {
       if (end) {
-        client.callCoordinatorIfSupported(
-            CoordinateRequest.newBuilder().setEndGrace(true), UPGRADE);
+        client.callCoordinator(CoordinateRequest.newBuilder().setEndGrace(true));
         new SettingsWait(client).forServersAndMounts("");
         System.out.println(
             "the grace period has ended. Holders of old tokens may still have the bucket keys:"
@@ -111,7 +108,7 @@ final class ClusterRotateKeyCommand extends MetaServerRequestCommand {
   }
 
   private void rotate(AdminClient client, int graceSeconds) throws IOException {
-    List<ServerInfo> servers = ClusterEnableAuthCommand.servers(client, ServerFeatures.FORMAT_6);
+    List<ServerInfo> servers = ClusterEnableAuthCommand.servers(client);
     KeyStatus recorded = TokenCommand.list(client).getKeyStatus();
     try (RpcClient rpc = new RpcClient(1, client.credentials())) {
       List<AuthState> states = sendToAll(rpc, servers, KeyRequest.newBuilder(), ALL_UP);
@@ -143,9 +140,7 @@ final class ClusterRotateKeyCommand extends MetaServerRequestCommand {
     }
     CoordinateReply done;
     try {
-      done =
-          client.callCoordinatorIfSupported(
-              CoordinateRequest.newBuilder().setRecordKey(true), UPGRADE);
+      done = client.callCoordinator(CoordinateRequest.newBuilder().setRecordKey(true));
     } catch (IOException e) {
       throw new IOException(UNFINISHED + ": " + e.getMessage(), e);
     }

@@ -37,24 +37,18 @@ import picocli.CommandLine.Parameters;
       TokenCommand.RevokeToken.class
     })
 final class TokenCommand {
-  private static final String UPGRADE =
-      "upgrade all of them, then run 'curvefs cluster enable-auth'";
 
   static AccessToken create(AdminClient client, Grant.Builder grant, String note)
       throws IOException {
     grant.setId(AccessToken.randomId(new SecureRandom()));
     IssuedToken.Builder wanted = IssuedToken.newBuilder().setGrant(grant).setNote(note);
     return AccessToken.parse(
-        client
-            .callCoordinatorIfSupported(
-                CoordinateRequest.newBuilder().setCreateToken(wanted), UPGRADE)
-            .getToken());
+        client.callCoordinator(CoordinateRequest.newBuilder().setCreateToken(wanted)).getToken());
   }
 
   static CoordinateReply list(AdminClient client) throws IOException {
-    return client.callCoordinatorIfSupported(
-        CoordinateRequest.newBuilder().setListTokens(ListTokensRequest.getDefaultInstance()),
-        UPGRADE);
+    return client.callCoordinator(
+        CoordinateRequest.newBuilder().setListTokens(ListTokensRequest.getDefaultInstance()));
   }
 
   private static JsonObject toJson(Grant grant) {
@@ -214,8 +208,7 @@ final class TokenCommand {
       try (AdminClient client = connect()) {
         // first, because the command may revoke its own token
         List<String> warnings = SourceTokenWarnings.find(client, "", token -> token == id);
-        client.callCoordinatorIfSupported(
-            CoordinateRequest.newBuilder().setRevokeToken(id), UPGRADE);
+        client.callCoordinator(CoordinateRequest.newBuilder().setRevokeToken(id));
         new SettingsWait(client).forServersAndMounts("");
         SourceTokenWarnings.print(warnings);
       }

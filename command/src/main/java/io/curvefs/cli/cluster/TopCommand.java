@@ -123,9 +123,7 @@ public final class TopCommand extends MetaServerRequestCommand
     try (AdminClient client = connect()) {
       ranking =
           client
-              .callCoordinatorIfSupported(
-                  CoordinateRequest.newBuilder().setRankJobs(request),
-                  "upgrade them; until then 'curvefs profile DIR --by job' shows one host's jobs")
+              .callCoordinator(CoordinateRequest.newBuilder().setRankJobs(request))
               .getJobRanking();
     }
 

@@ -32,7 +32,6 @@ import io.curvefs.objectstore.s3.BucketFeatureDetector;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.proto.ObjectStoreConfig;
-import io.curvefs.proto.Routing;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
@@ -116,10 +115,8 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
                     + " 'curvefs backup' and 'curvefs restore'")
                 .formatted(header.name()));
       }
-      Routing cluster = ServerVersions.await(client, CommandTimeouts.SHORT_TIMEOUT);
-      if (!cluster.getBatches() || (!header.sources().isEmpty() && !cluster.getImports())) {
-        throw ObjectOwnershipClient.tooOld(null);
-      }
+      String clusterUuid =
+          ServerVersions.await(client, CommandTimeouts.SHORT_TIMEOUT).getClusterUuid();
       DumpLoader loader = new DumpLoader(() -> connect(name, DumpLoader.SESSION), client, name);
       DetachedFileSystem left = loader.findLeftover(header.uuid(), header.release());
       DetachedFileSystem same = left != null && isTakenBack(left) ? left : null;
@@ -129,13 +126,12 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
               same == null
                   ? ObjectStoreConfig.getDefaultInstance()
                   : same.fileSystem().getObjectStore());
-      BucketRequestOptions.requireSupport(client, asked.getOptions());
       String occasion = releaseId(header, asked, FormerBucket.isSameBucket(dumped, asked));
       ObjectStoreConfig store = AddressingStyleDetector.verifiedConfig(asked, header.uuid());
       try (ObjectStore objects =
           S3ObjectStore.open(S3Location.of(store), S3ConnectionLimits.DEFAULTS)) {
         ObjectOwnershipClaims notes =
-            new ObjectOwnershipClaims(objects, header.uuid(), occasion, cluster.getClusterUuid());
+            new ObjectOwnershipClaims(objects, header.uuid(), occasion, clusterUuid);
         if (!takeOver) {
           notes.requireUnclaimed(left == null ? null : left.bucket().token());
         }
@@ -154,8 +150,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
           }
           DetachedFileSystem whole =
               same != null ? same : loader.createAndLoad(dump, probed, cacheCluster);
-          BucketOwnership ownership =
-              new BucketOwnership(objects, header.uuid(), cluster.getClusterUuid());
+          BucketOwnership ownership = new BucketOwnership(objects, header.uuid(), clusterUuid);
           boolean hasBackups = ownership.status() != BucketOwnership.Status.UNTRACKED;
           claim(whole, notes, ownership, hasBackups);
           new ObjectOwnershipClient(client, name)

@@ -197,7 +197,6 @@ public final class RecoverCommand extends MetaServerRequestCommand {
             printReport(recovery.dryRun());
           } else {
             try (AdminClient client = connect()) {
-              BucketRequestOptions.requireSupport(client, config.getOptions());
               printReport(
                   recovery.run(
                       new DumpLoader(() -> connect(name, DumpLoader.SESSION), client, name)));

@@ -1,24 +1,15 @@
 package io.curvefs.cli.fs;
 
-import io.curvefs.admin.support.AdminClient;
-import io.curvefs.admin.support.CommandTimeouts;
-import io.curvefs.admin.support.ServerVersions;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.ObjectStoreConfig;
-import java.io.IOException;
-import java.util.List;
 import java.util.Locale;
-import java.util.Set;
-import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
 /** The options for the requests to a file system's bucket or an export's target. */
 public final class BucketRequestOptions {
-  private static final Pattern VERSION_WITHOUT_SDK_CLIENT = Pattern.compile("|0[.][0-6][.].*");
 
   enum Client {
     builtin,
@@ -124,26 +115,6 @@ public final class BucketRequestOptions {
     };
   }
 
-  /** Fails if an option is set that an older metaserver would silently ignore. */
-  public static void requireSupport(AdminClient client, BucketOptions options) throws IOException {
-    if (!options.equals(BucketOptions.getDefaultInstance())
-        && !client.route("", CommandTimeouts.SHORT_TIMEOUT).getBucketOptions()) {
-      throw new IOException(
-          "--sse, --storage-class and --requester-pays need all metaservers to run this version:"
-              + " upgrade and start all of them first");
-    }
-    if (options.getSdkClient()) {
-      Set<Integer> older =
-          ServerVersions.without(
-              client.route("", CommandTimeouts.SHORT_TIMEOUT), ServerFeatures.FORMAT_10);
-      if (!older.isEmpty()) {
-        throw new IOException(
-            "--s3-client sdk needs all metaservers to run this version: upgrade those with the ids "
-                + older);
-      }
-    }
-  }
-
   /** Warns if the test of a batch deletion has failed. */
   public static void warnAboutBatchDeletion(String fileSystem, ObjectStoreConfig probed) {
     if (!probed.getBatchDeleteError().isEmpty()) {
@@ -153,29 +124,5 @@ public final class BucketRequestOptions {
               + " test again with 'curvefs fs set %s --addressing-style auto'%n",
           TerminalEscaper.escape(probed.getBatchDeleteError()), fileSystem);
     }
-  }
-
-  /** Names the mounts that ignore {@code --s3-client sdk}. They still work, so they may stay. */
-  static void warnAboutOlderMounts(AdminClient client, String fileSystem) throws IOException {
-    List<String> older = olderMounts(client, fileSystem);
-    if (!older.isEmpty()) {
-      System.err.printf(
-          "curvefs: warning: mounts before 0.7 keep the built-in client until you upgrade them:"
-              + " %s%s%n",
-          TerminalEscaper.escape(older.get(0)),
-          older.size() > 1 ? " and " + (older.size() - 1) + " more; see 'curvefs clients'" : "");
-    }
-  }
-
-  static List<String> olderMounts(AdminClient client, String fileSystem) throws IOException {
-    return client
-        .fileSystems(fileSystem, CommandTimeouts.SHORT_TIMEOUT)
-        .get(0)
-        .getSessionsList()
-        .stream()
-        .filter(session -> session.getMountPoint().startsWith("/"))
-        .filter(session -> VERSION_WITHOUT_SDK_CLIENT.matcher(session.getVersion()).matches())
-        .map(session -> session.getHost() + ":" + session.getMountPoint())
-        .toList();
   }
 }

@@ -145,9 +145,6 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
     access.requireUsableByCluster();
     S3Location requested = access.location(named, resolver, BucketOptions.getDefaultInstance());
     ServerVersions.await(client, CommandTimeouts.LONG);
-    if (request.hasReadOnlyKeys()) {
-      ReadOnlyKeyOptions.requireSupport(client);
-    }
     S3Location checked =
         resolver.inRegion(requested, false, location -> createAt(client, request, location));
     System.out.println("created '" + name + "' in bucket " + named + " at " + checked.display());
@@ -166,7 +163,6 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
       store.setVirtualHost(location.virtualHost());
     }
     BucketOptions options = headers.appliedTo(BucketOptions.getDefaultInstance());
-    BucketRequestOptions.requireSupport(client, options);
     request
         .setUuid(UUID.randomUUID().toString())
         .setObjectStore(S3RequestOptions.withOptions(store.build(), options));

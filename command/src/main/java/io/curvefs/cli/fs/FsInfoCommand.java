@@ -5,7 +5,6 @@ import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.CommandTimeouts;
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
-import io.curvefs.admin.support.SmallWritesReport;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.FileSystemStatusReport;
 import io.curvefs.client.text.TerminalEscaper;
@@ -56,7 +55,6 @@ final class FsInfoCommand extends FileSystemArgumentCommand {
           session.getPid(),
           session.getReadOnly() ? ", read-only" : "");
     }
-    SmallWritesReport.suspension(status).ifPresent(System.out::println);
     return 0;
   }
 

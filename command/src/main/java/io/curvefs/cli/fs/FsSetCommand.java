@@ -7,14 +7,12 @@ import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.CommandTimeouts;
 import io.curvefs.admin.support.DurationFormat;
 import io.curvefs.admin.support.SettingsWait;
-import io.curvefs.admin.support.SmallWritesReport;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.FileSystemStatusReport;
 import io.curvefs.cli.support.OnOff;
 import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
-import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.HoldChange;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.PutVolumesRequest;
@@ -143,7 +141,6 @@ final class FsSetCommand extends FileSystemArgumentCommand {
       if (headers != null) {
         ObjectStoreConfig now = fileSystem.getObjectStore();
         request.setOptions(headers.appliedTo(now.getOptions()));
-        BucketRequestOptions.requireSupport(client, request.getOptions());
         if (!update.changesLocation()) {
           request.setVirtualHost(now.getVirtualHost()); // otherwise it would be detected again
         }
@@ -161,9 +158,6 @@ final class FsSetCommand extends FileSystemArgumentCommand {
       boolean isConfirmed = new SettingsWait(client).forServersAndMounts(name);
       if (headers != null) {
         System.out.println("'" + name + "' has new bucket options; existing objects are unchanged");
-        if (request.getOptions().getSdkClient()) {
-          BucketRequestOptions.warnAboutOlderMounts(client, name);
-        }
         if (hadSmallWrites && !request.getOptions().getSse().isEmpty()) {
           System.out.println(
               "small writes are now off, because the metaservers do not encrypt them");
@@ -231,8 +225,7 @@ final class FsSetCommand extends FileSystemArgumentCommand {
       request.setKeys(keys);
     }
     try (AdminClient client = connect()) {
-      client.callCoordinatorIfSupported(
-          CoordinateRequest.newBuilder().setSetReadOnlyKeys(request), "upgrade all of them first");
+      client.callCoordinator(CoordinateRequest.newBuilder().setSetReadOnlyKeys(request));
       new SettingsWait(client).forServersAndMounts(name);
     }
     System.out.println(
@@ -259,14 +252,10 @@ final class FsSetCommand extends FileSystemArgumentCommand {
     SetSmallWritesRequest.Builder request =
         SetSmallWritesRequest.newBuilder().setFileSystem(name).setEnabled(enabled);
     try (AdminClient client = connect()) {
-      client.callCoordinatorIfSupported(
-          CoordinateRequest.newBuilder().setSetSmallWrites(request), "upgrade all of them first");
+      client.callCoordinator(CoordinateRequest.newBuilder().setSetSmallWrites(request));
       new SettingsWait(client).forServersAndMounts(name);
-      FileSystemStatus status = client.fileSystems(name, CommandTimeouts.SHORT_TIMEOUT).get(0);
       String result = enabled ? "on" : "off, and none is waiting for its upload";
-      System.out.println(
-          SmallWritesReport.suspension(status)
-              .orElse("small writes of '" + name + "' are " + result));
+      System.out.println("small writes of '" + name + "' are " + result);
     }
   }
 
@@ -295,8 +284,7 @@ final class FsSetCommand extends FileSystemArgumentCommand {
       }
       HoldChange.Builder change =
           HoldChange.newBuilder().setFileSystem(fileSystem.getId()).setLimitSeconds(seconds);
-      client.callCoordinatorIfSupported(
-          CoordinateRequest.newBuilder().setChangeHolds(change), "upgrade all of them first");
+      client.callCoordinator(CoordinateRequest.newBuilder().setChangeHolds(change));
       new SettingsWait(client).forServers(name);
     }
     System.out.println(
@@ -315,9 +303,7 @@ final class FsSetCommand extends FileSystemArgumentCommand {
     SetTrashRequest.Builder request =
         SetTrashRequest.newBuilder().setFileSystem(name).setSeconds(seconds);
     try (AdminClient client = connect()) {
-      client.callCoordinatorIfSupported(
-          CoordinateRequest.newBuilder().setSetWritebackRetention(request),
-          "upgrade all of them first");
+      client.callCoordinator(CoordinateRequest.newBuilder().setSetWritebackRetention(request));
       new SettingsWait(client).forServers(name);
     }
     System.out.println(

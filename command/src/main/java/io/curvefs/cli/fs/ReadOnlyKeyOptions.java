@@ -1,11 +1,6 @@
 package io.curvefs.cli.fs;
 
-import io.curvefs.admin.support.AdminClient;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.BucketKeys;
-import io.curvefs.proto.ServerInfo;
-import java.io.IOException;
-import java.util.List;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
@@ -28,17 +23,6 @@ final class ReadOnlyKeyOptions {
       paramLabel = "KEY",
       description = "Secret key for --read-only-access-key. Prefer $" + SECRET_VARIABLE + ".")
   private @Nullable String secret;
-
-  /** Fails if a metaserver is so old that it would ignore the keys of a new file system. */
-  static void requireSupport(AdminClient client) throws IOException {
-    List<ServerInfo> servers = client.route("", AdminClient.DEFAULT_TIMEOUT).getServersList();
-    if (servers.isEmpty()
-        || servers.stream().anyMatch(server -> server.getFeatures() < ServerFeatures.FORMAT_6)) {
-      throw new IOException(
-          "--read-only-access-key needs all metaservers to run this version: upgrade and start all"
-              + " of them first");
-    }
-  }
 
   BucketKeys keys() {
     String given = secret != null ? secret : System.getenv(SECRET_VARIABLE);

@@ -3,10 +3,8 @@ package io.curvefs.cli.fs;
 import io.curvefs.admin.fs.BucketResolver;
 import io.curvefs.admin.fs.ReplicaCheck;
 import io.curvefs.admin.support.AdminClient;
-import io.curvefs.admin.support.ServerVersions;
 import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.cli.support.MetaServerRequestCommand;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.ObjectKeys;
@@ -127,12 +125,6 @@ final class SiteAddCommand extends MetaServerRequestCommand {
     }
     try (AdminClient client = connect()) {
       Routing routing = client.route(fileSystemName, AdminClient.DEFAULT_TIMEOUT);
-      if (routing.getServersList().stream()
-          .anyMatch(server -> server.getFeatures() < ServerFeatures.FORMAT_8)) {
-        throw new IOException(
-            "sites need all metaservers to run this version: upgrade those with the ids "
-                + ServerVersions.without(routing, ServerFeatures.FORMAT_8));
-      }
       FileSystem fileSystem = routing.getFileSystem();
       PutSiteRequest.Builder put =
           PutSiteRequest.newBuilder()

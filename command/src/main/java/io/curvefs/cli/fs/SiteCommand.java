@@ -38,10 +38,9 @@ import picocli.CommandLine.Parameters;
 public final class SiteCommand {
   private static List<SiteStatus> list(AdminClient client, String fileSystem) throws IOException {
     return client
-        .callCoordinatorIfSupported(
+        .callCoordinator(
             CoordinateRequest.newBuilder()
-                .setListSites(ListFsRequest.newBuilder().setName(fileSystem)),
-            "upgrade them to use sites")
+                .setListSites(ListFsRequest.newBuilder().setName(fileSystem)))
         .getSitesList();
   }
 

@@ -54,7 +54,7 @@ final class StorageCostWarnings {
           .callCoordinator(CoordinateRequest.newBuilder().setCheckOldVersions(name), TIMEOUT)
           .getKeepsOldVersions();
     } catch (IOException e) {
-      return false; // an older metaserver, a slow store, or a file system that owns no objects
+      return false; // a slow store, or a file system that owns no objects
     }
   }
 }

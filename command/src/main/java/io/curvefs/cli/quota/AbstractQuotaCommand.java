@@ -6,7 +6,6 @@ import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.InterruptibleRunner;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.terminal.ProgressLine;
-import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
@@ -26,16 +25,9 @@ import org.jspecify.annotations.Nullable;
 
 /** A subcommand of {@code curvefs quota}. */
 public abstract class AbstractQuotaCommand extends FileSystemArgumentCommand {
-  /** The error text for metaservers that support neither quotas nor clones. */
-  public static final String UPGRADE = UncachedInodeReader.UPGRADE;
 
   MetaClient open(String subcommand) throws IOException {
-    MetaClient meta = connect(name, "curvefs quota " + subcommand);
-    if (!meta.supportsExtendedFeatures()) {
-      meta.close();
-      throw new IOException("quotas are unavailable because " + UPGRADE);
-    }
-    return meta;
+    return connect(name, "curvefs quota " + subcommand);
   }
 
   public static NamespaceClient namespace(MetaClient meta) {

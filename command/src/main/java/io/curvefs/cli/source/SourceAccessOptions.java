@@ -96,7 +96,7 @@ public final class SourceAccessOptions {
 
   private ImportSource resolve(Routing latest, S3Prefix url, boolean isSet) throws IOException {
     FileSystem fileSystem = latest.getFileSystem();
-    SourceRegistryClient.requireSupport(latest);
+    SourceRegistryClient.requireBucket(latest);
     BucketResolver resolver = new BucketResolver(endpoint, region, profile);
     String named = resolver.namedEndpoint();
     return resolver.locate(

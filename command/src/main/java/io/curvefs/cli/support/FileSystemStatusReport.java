@@ -3,11 +3,11 @@ package io.curvefs.cli.support;
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.BackupStatusReport;
 import io.curvefs.admin.support.JsonObject;
-import io.curvefs.admin.support.SmallWritesReport;
 import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.SmallWrites;
 import io.curvefs.proto.Volume;
 import io.curvefs.slice.HoldStates;
 import io.curvefs.slice.PendingWrites;
@@ -74,7 +74,7 @@ public final class FileSystemStatusReport {
       described.put("hold_limit_seconds", HoldStates.limit(fileSystem.getHolds()).toSeconds());
       described.put("writeback_retention_seconds", PendingWrites.retention(fileSystem).toSeconds());
       described.put("read_only_keys", fileSystem.hasReadOnlyKeys());
-      SmallWritesReport.addTo(described, status);
+      described.put("small_writes", smallWritesState(fileSystem.getSmallWrites()));
       BackupStatusReport.addTo(described, status);
     }
     return described
@@ -97,5 +97,13 @@ public final class FileSystemStatusReport {
                             "read_only",
                             session.getReadOnly()))
                 .toList());
+  }
+
+  private static String smallWritesState(SmallWrites setting) {
+    return switch (setting.getState()) {
+      case ACTIVE -> "on";
+      case DRAINING -> "draining";
+      case DRAINED, UNRECOGNIZED -> setting.getEnabled() ? "suspended" : "off";
+    };
   }
 }

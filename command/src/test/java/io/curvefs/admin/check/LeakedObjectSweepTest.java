@@ -293,7 +293,8 @@ class LeakedObjectSweepTest extends InspectionFixture {
                   }
                 });
         assertThatThrownBy(() -> delete(failing))
-            .hasMessageContaining(refusal == ErrorCode.TIMED_OUT ? "timed out" : "older version");
+            .hasMessageContaining(
+                refusal == ErrorCode.TIMED_OUT ? "timed out" : "malformed request");
       }
     }
     assertThat(stored()).containsExactly(lost);

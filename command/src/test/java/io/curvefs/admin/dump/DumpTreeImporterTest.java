@@ -31,8 +31,6 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
 
 @Tag("extended")
 class DumpTreeImporterTest extends InspectionFixture {
@@ -57,7 +55,7 @@ class DumpTreeImporterTest extends InspectionFixture {
       }
     }
 
-    load(true);
+    load();
 
     assertThat(requests("CREATE")).isEqualTo(2);
     assertThat(requests("CREATE_BATCH")).as("with the root's attributes").isEqualTo(2 * 2 + 1);
@@ -66,10 +64,8 @@ class DumpTreeImporterTest extends InspectionFixture {
     assertDumpIsEqual();
   }
 
-  @ParameterizedTest
-  @ValueSource(booleans = {true, false})
-  void what_does_not_fit_in_a_batch_is_loaded_too(boolean batchesSetChangeTimes)
-      throws IOException {
+  @Test
+  void what_does_not_fit_in_a_batch_is_loaded_too() throws IOException {
     add("/", inode(FileType.DIRECTORY));
     addXattrs("/", 10, 60_000);
     addFile("/a", inode(FileType.REGULAR).setNlink(3 + BatchClient.ENTRIES), 1);
@@ -91,7 +87,7 @@ class DumpTreeImporterTest extends InspectionFixture {
     link("/y", "/d/large");
     link("/z", "/a");
 
-    load(batchesSetChangeTimes);
+    load();
 
     assertThat(Stream.of("COMMIT", "SET_XATTR").map(this::requests)).doesNotContain(0L);
     assertDumpIsEqual();
@@ -110,7 +106,7 @@ class DumpTreeImporterTest extends InspectionFixture {
         .setMountPoint("/mnt");
     add("/shard", shard);
 
-    load(true);
+    load();
 
     assertDumpIsEqual();
     assertThat(Files.readString(directory.resolve("again")))
@@ -139,7 +135,7 @@ class DumpTreeImporterTest extends InspectionFixture {
     add("/step-1", inode(FileType.DIRECTORY));
     addFile("/z", removed(FileType.REGULAR), 1);
 
-    load(true);
+    load();
 
     succeeds(curvefs("fs", "set", fileSystem, "--writeback-retention", "3d"));
     Said dumped = succeeds(curvefs("dump", fileSystem, directory.resolve("again"), "--json"));
@@ -173,7 +169,7 @@ class DumpTreeImporterTest extends InspectionFixture {
     add("/b", inode(FileType.FIFO).setExtras(InodeExtras.newBuilder().setDefaultAcl(name("bad"))));
     add("/c", inode(FileType.FIFO));
 
-    assertThatThrownBy(() -> load(true)).hasMessageStartingWith("/b cannot be created");
+    assertThatThrownBy(() -> load()).hasMessageStartingWith("/b cannot be created");
   }
 
   @Test
@@ -184,9 +180,7 @@ class DumpTreeImporterTest extends InspectionFixture {
     file.getExtrasBuilder().setSnapshot(mark).addTrees(3);
 
     Inode sent =
-        new DumpedInodeEntry(new DumpEntry.InodeEntry(name("/f"), file.build()))
-            .build(true)
-            .getInode();
+        new DumpedInodeEntry(new DumpEntry.InodeEntry(name("/f"), file.build())).build().getInode();
 
     assertThat(sent.getExtras())
         .isEqualTo(InodeExtras.newBuilder().setSnapshot(SnapshotMark.getDefaultInstance()).build());
@@ -277,7 +271,7 @@ class DumpTreeImporterTest extends InspectionFixture {
         .forEach(entries::add);
   }
 
-  private void load(boolean batchesSetChangeTimes) throws IOException {
+  private void load() throws IOException {
     Path file = directory.resolve("loaded");
     try (OutputStream out = Files.newOutputStream(file)) {
       DumpWriter writer =
@@ -289,12 +283,7 @@ class DumpTreeImporterTest extends InspectionFixture {
       writer.end();
     }
     try (MetaClient meta = cluster.connect(fileSystem, MetaOptions.DEFAULTS, registry)) {
-      assertThat(meta.supportsChangeTimesInBatches()).isTrue();
-      DumpTreeImporter.load(
-          CheckedDump.ofFile("the dump", file, inodes -> {}),
-          meta,
-          batchesSetChangeTimes,
-          inodes -> {});
+      DumpTreeImporter.load(CheckedDump.ofFile("the dump", file, inodes -> {}), meta, inodes -> {});
     }
   }
 

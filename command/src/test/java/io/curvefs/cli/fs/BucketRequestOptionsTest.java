@@ -12,9 +12,6 @@ import io.curvefs.objectstore.testing.LoggedS3Request;
 import io.curvefs.objectstore.testing.MemoryS3Server;
 import io.curvefs.objectstore.testing.S3ClientChoice;
 import io.curvefs.objectstore.testing.S3ErrorResponse;
-import io.curvefs.proto.CoordinateRequest;
-import io.curvefs.proto.OpenSessionRequest;
-import io.curvefs.proto.Session;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
@@ -156,26 +153,6 @@ class BucketRequestOptionsTest extends InspectionFixture {
     s3.beforeBatchDelete(keys -> Map.of());
     assertThat(curvefs("fs", "set", name, "--addressing-style=auto").err()).isEmpty();
     assertThat(info(name).get("batch_deletes").asBoolean()).isTrue();
-  }
-
-  @Test
-  void mounts_that_ignore_the_choice_of_the_sdk_are_named() throws IOException {
-    assertSucceeded(createStrict("mixed", "--sse=s3"));
-    for (String version : List.of("0.7.0+1", "0.6.0-SNAPSHOT+acc89400")) {
-      Session.Builder session =
-          Session.newBuilder()
-              .setHost("host")
-              .setMountPoint("/" + version)
-              .setVersion(version)
-              .setBucketOptions(true);
-      client.callCoordinator(
-          CoordinateRequest.newBuilder()
-              .setOpenSession(
-                  OpenSessionRequest.newBuilder().setFileSystem("mixed").setSession(session)),
-          AdminClient.DEFAULT_TIMEOUT);
-    }
-    assertThat(BucketRequestOptions.olderMounts(client, "mixed"))
-        .containsExactly("host:/0.6.0-SNAPSHOT+acc89400");
   }
 
   @Test

@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.admin.fs.ObjectOwnershipClient;
 import io.curvefs.admin.support.AdminClient;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
@@ -64,8 +63,7 @@ class NewClusterSettingsTest {
           .addServersBuilder()
           .setId(reported + 1)
           .setHost("127.0.0.1")
-          .setPort(coordinator.port())
-          .setFeatures(ServerFeatures.CURRENT);
+          .setPort(coordinator.port());
     } else if (request.hasCreateFs()) {
       backupIntervalSeconds = request.getCreateFs().getBackupIntervalSeconds();
     }

@@ -66,10 +66,6 @@ public final class MountStartup {
 
   private static final Duration BUFFER_WAIT_MARGIN = Duration.ofSeconds(10);
 
-  private static final String OLDER_SERVERS =
-      "file locks apply to this host only, because some metaservers run an earlier"
-          + " version: upgrade them, then mount again";
-
   private static final String VOLATILE_JOURNAL =
       "the write-back journal in %s is on a tmpfs or ramfs, so it takes memory, and a reboot loses"
           + " fsynced data that is not uploaded yet: put it on a disk with -o writeback_dir=DIR";
@@ -189,7 +185,7 @@ public final class MountStartup {
     } else {
       inherited.requireFileSystem(fileSystem.getUuid());
     }
-    boolean localLocks = chooseLocalLocks(meta);
+    boolean localLocks = chooseLocalLocks();
     NamespaceClient namespace = new NamespaceClient(meta, options.meta());
     KernelNotifier kernel =
         new KernelNotifier(succession.connection(), mountPoint, options.noOpen());
@@ -261,14 +257,8 @@ public final class MountStartup {
    * Returns whether file locks apply to this host only. A successor keeps the choice of the first
    * worker.
    */
-  private boolean chooseLocalLocks(MetaClient meta) {
-    if (inherited != null) {
-      return inherited.localLocks();
-    }
-    if (!meta.supportsExtendedFeatures() && !options.localLocks()) {
-      warn(List.of(OLDER_SERVERS));
-    }
-    return options.localLocks() || options.noOpen() || !meta.supportsExtendedFeatures();
+  private boolean chooseLocalLocks() {
+    return inherited != null ? inherited.localLocks() : options.localLocks() || options.noOpen();
   }
 
   private DataLayer openData(

@@ -106,7 +106,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
     this.data = path.fileIoProvider();
     this.caches = path.caches();
     this.root = root;
-    this.filter = new ListingFilter(namespace, meta, options.listsSnapshots());
+    this.filter = new ListingFilter(namespace, options.listsSnapshots());
     this.mountPoint = mountPoint;
     this.directory =
         directory(

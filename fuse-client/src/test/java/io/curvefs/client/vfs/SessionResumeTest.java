@@ -401,7 +401,7 @@ class SessionResumeTest {
     Step exchange = () -> mount.vfs.entries().exchange(ROOT, name("first"), ROOT, name("second"));
     killDuring(KindCase.EXCHANGE, Loss.REPLY, exchange);
     expire();
-    link.actAsReleasedServer();
+    link.forgetExpiredSessions();
     start();
 
     assertThat(refusal(() -> resend(exchange))).isEqualTo(ErrorCode.EIO);

@@ -6,7 +6,6 @@ import io.curvefs.cli.parallel.OrderedTasks;
 import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.client.inspect.ParallelTreeLister;
 import io.curvefs.client.inspect.TaskProgressListener;
-import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.meta.bulk.InlineBlockDrain;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -243,9 +242,8 @@ public final class TreeChunkCompactor {
     boolean dropsImported = options.materialize && extents.stream().anyMatch(Extent::hasImported);
     List<Extent> underlay = dropsImported ? List.of() : ImportedExtents.underlay(extents);
     List<Extent> data = dropsImported ? visible : ImportedExtents.own(visible);
-    // A gap may show imported data, and metaservers before 0.7 reject a filled hole.
-    boolean keepsHoles =
-        !underlay.isEmpty() || isInSnapshot || !reads.reader().routing().getRewrites();
+    // A gap may show imported data.
+    boolean keepsHoles = !underlay.isEmpty() || isInSnapshot;
     List<Extent> compacted = keepsHoles ? data : SmallHoles.filled(data);
     boolean fillsHoles = compacted.size() > data.size();
     long bytes = length(compacted);
@@ -333,14 +331,10 @@ public final class TreeChunkCompactor {
       delete(written);
       return unreadable(replace, expected.before, String.valueOf(e.getMessage()));
     } catch (ErrorCodeException e) {
-      if (!List.of(ErrorCode.CHANGED, ErrorCode.ENOENT, ErrorCode.BAD_REQUEST)
-          .contains(e.errorCode())) {
+      if (!List.of(ErrorCode.CHANGED, ErrorCode.ENOENT).contains(e.errorCode())) {
         throw e;
       }
       delete(written);
-      if (e.errorCode() == ErrorCode.BAD_REQUEST) {
-        throw new IOException(UncachedInodeReader.UPGRADE, e);
-      }
       return ChunkCompactionResult.unchanged(ChunkOutcome.CHANGED, expected.before);
     }
   }

@@ -134,11 +134,8 @@ public final class ClusterCheck {
       } catch (ErrorCodeException e) {
         if (isDenied(e)) {
           throw e;
-        } else if (e.errorCode() == ErrorCode.BAD_REQUEST) {
-          checks.get(i).unsupported();
-        } else {
-          checks.get(i).failedToStart(String.valueOf(e.getMessage()));
         }
+        checks.get(i).failedToStart(String.valueOf(e.getMessage()));
       }
     }
   }

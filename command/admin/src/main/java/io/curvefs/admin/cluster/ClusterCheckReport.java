@@ -6,7 +6,6 @@ import io.curvefs.admin.support.JsonObject;
 import io.curvefs.cli.terminal.TextTable;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Set;
 import java.util.stream.Stream;
 
 /** The result of a {@link ClusterCheck}, as text or JSON. */
@@ -14,18 +13,15 @@ public final class ClusterCheckReport {
   static final String SOLE_SERVER_ADVICE =
       "A sole metaserver exits when it finds damage, and its log names the cause";
 
-  private static final Set<Result> PASSING =
-      Set.of(Result.OK, Result.OUTDATED, Result.LEADER_OUTDATED);
-
   private final List<GroupCheck> groups;
 
   ClusterCheckReport(List<GroupCheck> groups) {
     this.groups = List.copyOf(groups);
   }
 
-  /** Returns whether no fault was found, and only outdated servers limited the check. */
+  /** Returns whether all replicas were checked, and no fault was found. */
   public boolean hasPassed() {
-    return groups.stream().allMatch(group -> PASSING.contains(group.result()));
+    return groups.stream().allMatch(group -> group.result() == Result.OK);
   }
 
   public TextTable table() {
@@ -48,11 +44,8 @@ public final class ClusterCheckReport {
       case DIFFERS -> "replicas differ";
       case REPAIRING -> "being repaired on " + servers;
       case REPAIRED -> "repaired on " + servers;
-      case DOWN, OUTDATED ->
-          group.servers(Result.LEADER_OUTDATED).isEmpty()
-              ? "not checked on " + servers
-              : "not checked";
-      case NOT_STARTED, LEADER_OUTDATED -> "not checked";
+      case DOWN -> "not checked on " + servers;
+      case NOT_STARTED -> "not checked";
       case UNFINISHED -> "not finished on " + servers;
       case NOT_COMPARED -> "not compared";
       case OK -> "ok";
@@ -80,13 +73,6 @@ public final class ClusterCheckReport {
             .count();
     if (hasPassed() && checked > 0) {
       lines.add("no damage found in " + checked + (checked == 1 ? " replica" : " replicas"));
-    }
-    List<Integer> outdated = servers(Result.OUTDATED);
-    if (!outdated.isEmpty()) {
-      lines.add(ReplicaIntegrityReport.outdated(outdated));
-    }
-    if (!servers(Result.LEADER_OUTDATED).isEmpty()) {
-      lines.add("a group whose leader is older than 0.9 cannot be checked on any of its members");
     }
     return lines;
   }

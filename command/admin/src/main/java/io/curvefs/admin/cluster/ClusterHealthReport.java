@@ -5,7 +5,6 @@ import io.curvefs.admin.cluster.ReportedClusterStatus.MetaserverStatus;
 import io.curvefs.admin.cluster.ReportedClusterStatus.ServerHealthState;
 import io.curvefs.admin.support.BackupStatusReport;
 import io.curvefs.admin.support.DurationFormat;
-import io.curvefs.admin.support.SmallWritesReport;
 import io.curvefs.admin.support.TimeFormat;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.BalanceStep;
@@ -118,8 +117,6 @@ public final class ClusterHealthReport {
     checkBacklog();
     notes.addAll(ReplicaIntegrityReport.repairs(view.servers(), now));
     view.fileSystems().forEach(this::noteBackups);
-    view.fileSystems()
-        .forEach(status -> SmallWritesReport.suspension(status).ifPresent(notes::add));
   }
 
   public boolean isHealthy() {

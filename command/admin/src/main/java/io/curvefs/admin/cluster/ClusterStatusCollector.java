@@ -149,7 +149,7 @@ public final class ClusterStatusCollector {
           .callCoordinator(CoordinateRequest.newBuilder().setBalance(show), LIVE_SERVER_TIMEOUT)
           .getBalance();
     } catch (IOException e) {
-      return BalanceReply.getDefaultInstance(); // the coordinator runs an older version
+      return BalanceReply.getDefaultInstance(); // the status of the servers is still useful
     }
   }
 

@@ -113,7 +113,6 @@ public final class ClusterStatusFormatter {
     } else if (coordinatorInfo != null) {
       described.put("groups", server.groups());
     }
-    // older coordinators do not report these fields
     if (coordinatorInfo != null && coordinatorInfo.hasHeartbeatAgeMillis()) {
       described.put("zone", coordinatorInfo.getZone());
       described.put("inodes", coordinatorInfo.getInodes());

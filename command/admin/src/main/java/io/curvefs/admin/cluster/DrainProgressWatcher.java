@@ -2,12 +2,9 @@ package io.curvefs.admin.cluster;
 
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.cli.terminal.TerminalProgressBar;
-import io.curvefs.error.ErrorCode;
-import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.DrainServerReply;
 import io.curvefs.proto.DrainServerRequest;
-import io.curvefs.proto.RemoveServer;
 import java.io.IOException;
 import java.util.concurrent.TimeUnit;
 
@@ -89,21 +86,8 @@ public record DrainProgressWatcher(AdminClient client, int id) {
   }
 
   private DrainServerReply send(DrainServerRequest.Builder request) throws IOException {
-    try {
-      return client
-          .callCoordinator(
-              CoordinateRequest.newBuilder().setDrainServer(request.setId(id)),
-              AdminClient.DEFAULT_TIMEOUT)
-          .getDrain();
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.BAD_REQUEST || request.getKeep()) {
-        throw e;
-      }
-      // Older metaservers cannot drain; they can only remove a server that has no replicas.
-      client.callCoordinator(
-          CoordinateRequest.newBuilder().setRemoveServer(RemoveServer.newBuilder().setId(id)),
-          AdminClient.DEFAULT_TIMEOUT);
-      return DrainServerReply.newBuilder().setRemoved(true).build();
-    }
+    return client
+        .callCoordinator(CoordinateRequest.newBuilder().setDrainServer(request.setId(id)))
+        .getDrain();
   }
 }

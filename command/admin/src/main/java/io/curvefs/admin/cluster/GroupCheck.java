@@ -35,8 +35,6 @@ final class GroupCheck {
     DOWN(SETTLING),
     NOT_STARTED(Duration.ZERO),
     UNFINISHED(WORKING),
-    OUTDATED(Duration.ZERO),
-    LEADER_OUTDATED(Duration.ZERO),
     NOT_COMPARED(SETTLING),
     OK(Duration.ZERO);
 
@@ -97,11 +95,6 @@ final class GroupCheck {
     checkIndex = index;
   }
 
-  /** Records that the leader is too old to start a check. */
-  void unsupported() {
-    withoutCheck = Result.LEADER_OUTDATED;
-  }
-
   /** Records that no leader has started the check. */
   void failedToStart(String error) {
     withoutCheck = Result.NOT_STARTED;
@@ -152,8 +145,6 @@ final class GroupCheck {
     } else if (repair != null) {
       result = applied >= checkIndex ? Result.REPAIRED : Result.REPAIRING;
       problem = repair.getProblem();
-    } else if (report.getIntegrityCount() == 0 && applied >= 0) {
-      result = Result.OUTDATED; // it runs the replica, but reports no check
     } else if (own.getState() == ReplicaIntegrity.State.DIFFERS
         && withoutCheck != Result.UNFINISHED) {
       result = Result.DIFFERS; // no new check will overrule the last one

@@ -37,9 +37,7 @@ public record JobRankingReport(JobRanking ranking, Map<Long, String> userNames) 
   }
 
   private int missingMounts() {
-    return ranking.getMountsOutdated()
-        + ranking.getMountsAwaitingHeartbeat()
-        + ranking.getMountsUnresponsive();
+    return ranking.getMountsAwaitingHeartbeat() + ranking.getMountsUnresponsive();
   }
 
   public String text() {
@@ -64,7 +62,6 @@ public record JobRankingReport(JobRanking ranking, Map<Long, String> userNames) 
               + " busiest jobs of each mount; run 'curvefs profile DIR --by job' on a host for more\n");
     }
     return text
-        + gap(ranking.getMountsOutdated(), "an older version; run 'curvefs upgrade DIR' there")
         + gap(
             ranking.getMountsAwaitingHeartbeat(),
             "no heartbeat yet, because the mount or the coordinator's leader is new; try again in"
@@ -128,7 +125,6 @@ public record JobRankingReport(JobRanking ranking, Map<Long, String> userNames) 
         .with("unlisted", withRates(new JsonObject(), ranking.getUnlisted()))
         .with("total", withRates(new JsonObject(), ranking.getTotal()))
         .with("mounts_reporting", ranking.getMountsReporting())
-        .with("mounts_outdated", ranking.getMountsOutdated())
         .with("mounts_unheard", ranking.getMountsAwaitingHeartbeat())
         .with("mounts_silent", ranking.getMountsUnresponsive());
   }

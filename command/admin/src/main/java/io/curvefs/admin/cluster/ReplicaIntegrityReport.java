@@ -103,25 +103,12 @@ public final class ReplicaIntegrityReport {
             .map(oldest -> "oldest replica check: " + age(oldest, now) + " ago")
             .map(text -> unchecked == 0 ? text : text + "; " + notChecked(unchecked, replicas))
             .orElse("no replica has been checked yet: 'curvefs cluster check' checks them now");
-    List<Integer> outdated =
-        view.servers().stream()
-            .filter(server -> server.isResponding() && server.groups() > 0)
-            .filter(server -> server.integrity().replicas().isEmpty())
-            .map(MetaserverStatus::id)
-            .toList();
-    return Optional.of(outdated.isEmpty() ? line : line + "; " + outdated(outdated));
+    return Optional.of(line);
   }
 
   private static String notChecked(long unchecked, int replicas) {
     return "%d of %d replicas %s not been checked yet"
         .formatted(unchecked, replicas, unchecked == 1 ? "has" : "have");
-  }
-
-  static String outdated(List<Integer> servers) {
-    return ClusterHealthReport.list(servers, "and")
-        + " cannot be checked until "
-        + (servers.size() == 1 ? "it is" : "they are")
-        + " upgraded";
   }
 
   /** Returns the keys for a server's entry; none if it does not report its checks. */

@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
  * The status that a cluster reported at one point in time.
  *
  * @param routing empty if the coordinator does not respond
- * @param balance empty if the coordinator does not respond or runs an older version
+ * @param balance empty if the coordinator does not respond
  * @param problem why the coordinator does not respond; null if it does
  */
 public record ReportedClusterStatus(
@@ -59,8 +59,7 @@ public record ReportedClusterStatus(
   }
 
   /**
-   * A running metaserver's connectivity to its peers. Facts that an older version does not report
-   * count as good.
+   * A running metaserver's connectivity to its peers.
    *
    * @param leaderless groups that have a leader from which this member receives no heartbeats
    * @param unreachable running servers whose Raft port it cannot connect to
@@ -96,9 +95,8 @@ public record ReportedClusterStatus(
    *     snapshot
    * @param behind log entries, over all groups, that other servers have applied and it has not
    * @param free free bytes on its data disk; null if not reported
-   * @param coordinatorInfo the coordinator's information about it; null if there is none or the
-   *     coordinator runs an older version
-   * @param version empty if it is down or older than release 0.4
+   * @param coordinatorInfo the coordinator's information about it; null if there is none
+   * @param version empty if it is down
    */
   record MetaserverStatus(
       int id,

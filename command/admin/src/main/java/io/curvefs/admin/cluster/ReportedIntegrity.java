@@ -11,7 +11,7 @@ import java.util.Optional;
 /**
  * What one metaserver reports about the checks and repairs of its replicas.
  *
- * @param replicas empty if the server is down, has no replica, or is older than release 0.9
+ * @param replicas empty if the server is down or has no replica
  * @param repairs those of the last seven days, oldest first
  */
 record ReportedIntegrity(List<ReplicaIntegrity> replicas, List<ReplicaRepair> repairs) {

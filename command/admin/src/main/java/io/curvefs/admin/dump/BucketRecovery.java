@@ -6,7 +6,6 @@ import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.CommandTimeouts;
 import io.curvefs.admin.support.ServerVersions;
 import io.curvefs.metaserver.backup.BucketBackups;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.BackupManifest;
@@ -15,7 +14,6 @@ import io.curvefs.proto.Routing;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.util.List;
-import java.util.Set;
 
 /**
  * Rebuilds a file system from one backup in its bucket. The old cluster is revoked only after the
@@ -67,7 +65,6 @@ public record BucketRecovery(
   public Result run(DumpLoader loader) throws IOException {
     AdminClient client = loader.client();
     Routing cluster = ServerVersions.await(client, CommandTimeouts.SHORT_TIMEOUT);
-    requireHolds(cluster);
     DetachedFileSystem left = loader.findLeftover(entry.uuid(), null);
     BucketOwnership ownership = new BucketOwnership(store, entry.uuid(), cluster.getClusterUuid());
     BucketInUseCheck inUse = BucketInUseCheck.begin(ownership);
@@ -97,16 +94,6 @@ public record BucketRecovery(
     DumpHeader header = backup.dump().header();
     List<DumpedSource> withoutKeys = loader.moveSources(header, config, null, options.isQuiet);
     return new Result(backup, incompleteFiles, withoutKeys, loader.backUp(header));
-  }
-
-  /** Rejects older metaservers before the load, which may take hours. */
-  private static void requireHolds(Routing cluster) throws IOException {
-    Set<Integer> missing = ServerVersions.without(cluster, ServerFeatures.FORMAT_7);
-    if (!missing.isEmpty()) {
-      throw new IOException(
-          "recovery needs all metaservers to run this version: start or upgrade those with the ids "
-              + missing);
-    }
   }
 
   private DownloadedBackup download() throws IOException {

@@ -191,7 +191,7 @@ public record DumpLoader(SessionOpener sessions, AdminClient client, String name
         requireSnapshotSupport(made);
       }
       Integer retention = dump.header().writebackRetentionSeconds();
-      if (retention != null && meta.routing().getPendingWrites()) {
+      if (retention != null) {
         client.callCoordinator(
             CoordinateRequest.newBuilder()
                 .setSetWritebackRetention(

@@ -92,7 +92,6 @@ public final class DumpTreeImporter {
   private final NamespaceClient snapshots;
   private final DumpObjectReferences objects;
   private final LoadSteps steps;
-  private final boolean batchesSetChangeTimes;
 
   /** The current directory, followed by its ancestors up to the root. */
   private final Deque<PendingDirectory> directoryStack = new ArrayDeque<>();
@@ -170,42 +169,26 @@ public final class DumpTreeImporter {
     }
   }
 
-  private DumpTreeImporter(
-      MetaClient meta,
-      DumpObjectReferences objects,
-      LoadSteps steps,
-      boolean batchesSetChangeTimes) {
+  private DumpTreeImporter(MetaClient meta, DumpObjectReferences objects, LoadSteps steps) {
     this.namespace = new NamespaceClient(meta, UNCACHED);
     this.meta = meta;
     this.snapshots = namespace.forSnapshotJob();
     this.objects = objects;
     this.steps = steps;
-    this.batchesSetChangeTimes = batchesSetChangeTimes;
   }
 
   /**
    * Loads the tree. After a failure, any part of it may exist.
    *
-   * @param meta must support batches
    * @param progress receives the number of inodes read
    */
   public static void load(CheckedDump dump, MetaClient meta, LongConsumer progress)
-      throws IOException {
-    load(dump, meta, meta.supportsChangeTimesInBatches(), progress);
-  }
-
-  /**
-   * @param batchesSetChangeTimes if false, each file takes one more request for its ctime
-   */
-  static void load(
-      CheckedDump dump, MetaClient meta, boolean batchesSetChangeTimes, LongConsumer progress)
       throws IOException {
     if (!dump.unuploaded().isEmpty()) {
       enablePendingMarks(meta);
     }
     try (LoadSteps steps = new LoadSteps(meta.scheduler())) {
-      DumpTreeImporter load =
-          new DumpTreeImporter(meta, dump.objects(), steps, batchesSetChangeTimes);
+      DumpTreeImporter load = new DumpTreeImporter(meta, dump.objects(), steps);
       dump.read(load::add, progress);
       load.end();
     }
@@ -290,7 +273,6 @@ public final class DumpTreeImporter {
       scheduleBatch(parent, null);
     }
     PendingFile file = new PendingFile(withNewMarks(node), parent);
-    file.needsFinish |= !batchesSetChangeTimes;
     if (file.linksLeft > 0) {
       linked.put(file.path, file);
     }
@@ -332,7 +314,7 @@ public final class DumpTreeImporter {
 
   private void addToBatch(PendingFile file) {
     PendingDirectory parent = Objects.requireNonNull(file.waitingIn);
-    NewEntry entry = Objects.requireNonNull(file.entry).build(batchesSetChangeTimes);
+    NewEntry entry = Objects.requireNonNull(file.entry).build();
     file.entry = null;
     parent.batch.add(new BatchedFile(file, entry));
     parent.size.add(entry);
@@ -354,7 +336,7 @@ public final class DumpTreeImporter {
     if (directory.removedName != null) {
       flushBatch(directory); // removals change the directory's times
     }
-    scheduleBatch(directory, Objects.requireNonNull(directory.entry).build(true));
+    scheduleBatch(directory, Objects.requireNonNull(directory.entry).build());
     if (directory.inode.hasTrashed()) {
       scheduleRemoval(directory, directoryStack.element());
     }
@@ -490,7 +472,7 @@ public final class DumpTreeImporter {
     if (extras.hasQuota()) {
       new QuotaClient(meta).set(id, extras.getQuota());
     }
-    if (extras.hasWriteback() && meta.routing().getPendingWrites()) {
+    if (extras.hasWriteback()) {
       meta.pendingWrites().requireNoFormatHold("write-back directories can be loaded");
       clientFor(directory)
           .setAttributes(

@@ -100,8 +100,8 @@ final class DumpedInodeEntry {
     bytes += xattr.name().size() + xattr.value().size() + OVERHEAD_BYTES;
   }
 
-  NewEntry build(boolean withChangeTime) {
+  NewEntry build() {
     endChunk();
-    return (withChangeTime ? entry.setCtime(inode.getCtime()) : entry).build();
+    return entry.setCtime(inode.getCtime()).build();
   }
 }

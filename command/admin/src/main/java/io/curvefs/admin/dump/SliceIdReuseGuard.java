@@ -16,11 +16,9 @@ import java.time.Instant;
  * Ensures that the cluster never reuses a slice ID of a loaded file system, which would overwrite
  * its objects. Slice IDs derive from a session ID or from the time, and both only increase. The
  * coordinator raises its lower bounds for both. The loader waits if the clock is only seconds
- * behind, and skips session IDs one by one if the coordinator is too old to raise them.
+ * behind.
  */
 final class SliceIdReuseGuard {
-  /** Session IDs run ahead of the clock when many mounts start at once. */
-  private static final int SESSIONS_SKIPPED_MAX = 3600;
 
   private static final int WAIT_SECONDS_MAX = 60;
 
@@ -50,17 +48,11 @@ final class SliceIdReuseGuard {
       }
       client.pause(Duration.ofSeconds(lateSeconds));
     }
-    for (int id = useSession(client, fileSystem, objects.sessionMax());
-        id < objects.sessionMax();
-        id = useSession(client, fileSystem, objects.sessionMax())) {
-      if (objects.sessionMax() - id > SESSIONS_SKIPPED_MAX) {
-        throw futureIdError(objects.sessionMax());
-      }
-    }
+    raiseSessionIds(client, fileSystem, objects.sessionMax());
   }
 
-  /** Opens and closes a session, and returns its ID. All later session IDs are higher. */
-  private static int useSession(AdminClient client, FileSystem fileSystem, int idMin)
+  /** Opens and closes a session with at least this ID. All later session IDs are higher. */
+  private static void raiseSessionIds(AdminClient client, FileSystem fileSystem, int idMin)
       throws IOException {
     OpenSessionRequest.Builder open =
         OpenSessionRequest.newBuilder()
@@ -82,14 +74,12 @@ final class SliceIdReuseGuard {
         CoordinateRequest.newBuilder()
             .setCloseSession(CloseSessionRequest.newBuilder().setSession(id)),
         CommandTimeouts.LONG);
-    return id;
   }
 
   private static IOException futureIdError(int idSeconds) {
     return new IOException(
         ("object names in the dump contain times up to %s, which is in this cluster's"
-                + " future, so new objects could reuse them: upgrade the metaservers, or"
-                + " load after that time")
+                + " future, so new objects could reuse them: load after that time")
             .formatted(Instant.ofEpochSecond(WallClock.SECONDS_TO_2026 + idSeconds)));
   }
 }

@@ -25,7 +25,6 @@ public final class BucketBackupClient {
 
   private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
   private static final Duration SEARCH_TIMEOUT = Duration.ofSeconds(15);
-  private static final String UPGRADE_ADVICE = "upgrade all of them first";
 
   private BucketBackupClient() {}
 
@@ -53,8 +52,7 @@ public final class BucketBackupClient {
       while (true) {
         BackUpNowReply reply =
             client
-                .callCoordinatorIfSupported(
-                    CoordinateRequest.newBuilder().setBackUpNow(request), UPGRADE_ADVICE)
+                .callCoordinator(CoordinateRequest.newBuilder().setBackUpNow(request))
                 .getBackup();
         if (reply.hasCompleted()) {
           return reply;
@@ -79,7 +77,7 @@ public final class BucketBackupClient {
               .callCoordinator(CoordinateRequest.newBuilder().setFindBackups(name), SEARCH_TIMEOUT)
               .getFoundBackupsList();
     } catch (IOException e) {
-      return; // an older metaserver or a slow bucket: the file system exists nevertheless
+      return; // a slow bucket: the file system exists nevertheless
     }
     for (FoundBackup backup : found) {
       System.err.printf(
@@ -91,11 +89,10 @@ public final class BucketBackupClient {
   }
 
   public static void setInterval(AdminClient client, String name, int seconds) throws IOException {
-    client.callCoordinatorIfSupported(
+    client.callCoordinator(
         CoordinateRequest.newBuilder()
             .setSetBackupInterval(
-                SetBackupIntervalRequest.newBuilder().setFileSystem(name).setSeconds(seconds)),
-        UPGRADE_ADVICE);
+                SetBackupIntervalRequest.newBuilder().setFileSystem(name).setSeconds(seconds)));
   }
 
   /** Warns if a requested interval is not in effect, or leaves the newest backup unprotected. */

@@ -46,11 +46,11 @@ public final class ObjectOwnershipClient {
             UnownedBucketMarker.Reason.RELEASED,
             fileSystem.getObjectStore().getBucket(),
             client.scheduler().random());
-    sendDetach(
+    client.callCoordinator(
         CoordinateRequest.newBuilder()
             .setSetBucket(
                 SetBucketRequest.newBuilder().setFileSystem(name).setBucket(parked.text())),
-        parked);
+        CommandTimeouts.LONG);
     return parked;
   }
 
@@ -64,28 +64,10 @@ public final class ObjectOwnershipClient {
             request.getObjectStore().getBucket(),
             client.scheduler().random());
     request.setName(name).getObjectStoreBuilder().setBucket(parked.text());
-    sendDetach(CoordinateRequest.newBuilder().setCreateFs(request), parked);
+    client.callCoordinator(
+        CoordinateRequest.newBuilder().setCreateFs(request), CommandTimeouts.LONG);
     warnAboutIgnoredSettings(client, request.build());
     return parked;
-  }
-
-  private void sendDetach(CoordinateRequest.Builder request, UnownedBucketMarker parked)
-      throws IOException {
-    try {
-      client.callCoordinator(request, CommandTimeouts.LONG);
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() == ErrorCode.BAD_OBJECT_STORE
-          && String.valueOf(e.getMessage()).contains(parked.text())) {
-        throw tooOld(e);
-      }
-      throw e;
-    }
-  }
-
-  public static IOException tooOld(@Nullable Throwable cause) {
-    return new IOException(
-        "a metaserver runs an older version or has never started: upgrade and start all of them first",
-        cause);
   }
 
   /**

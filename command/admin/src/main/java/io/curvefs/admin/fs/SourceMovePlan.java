@@ -3,10 +3,7 @@ package io.curvefs.admin.fs;
 import io.curvefs.admin.inspect.SourceCommandLines;
 import io.curvefs.admin.inspect.SourceMoveCheck;
 import io.curvefs.admin.support.AdminClient;
-import io.curvefs.admin.support.CommandTimeouts;
-import io.curvefs.admin.support.ServerVersions;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.s3.AddressingStyleDetector;
@@ -61,16 +58,8 @@ public final class SourceMovePlan {
     if (affected.isEmpty()) {
       return plan;
     }
-    boolean isSupported =
-        ServerVersions.without(
-                client.route("", CommandTimeouts.SHORT_TIMEOUT), ServerFeatures.FORMAT_8)
-            .isEmpty();
     for (ImportSource source : affected) {
-      if (isSupported) {
-        plan.add(client, affected, source);
-      } else {
-        plan.keep(source, "some metaservers run an older version, so upgrade them first");
-      }
+      plan.add(client, affected, source);
     }
     return plan;
   }

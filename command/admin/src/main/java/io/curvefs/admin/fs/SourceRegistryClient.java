@@ -30,14 +30,10 @@ public final class SourceRegistryClient {
   private SourceRegistryClient() {}
 
   /** Rejects a file system that cannot have imported files, with the reason. */
-  public static void requireSupport(Routing latest) throws IOException {
+  public static void requireBucket(Routing latest) throws IOException {
     String failure = "cannot import into '" + latest.getFileSystem().getName() + "': ";
     if (latest.getFileSystem().hasVolumeStorage()) {
       throw new IOException(failure + ImportSources.NOT_ON_VOLUMES);
-    }
-    if (!latest.getImports()) {
-      throw new IOException(
-          failure + "some metaservers run an older version: upgrade all of them first");
     }
   }
 
@@ -54,10 +50,7 @@ public final class SourceRegistryClient {
             .setKnowsMovedSources(true)
             .setFileSystem(fileSystem)
             .setSource(source);
-    return client
-        .callCoordinatorIfSupported(
-            CoordinateRequest.newBuilder().setPutSource(put), "upgrade them to import files")
-        .getSource();
+    return client.callCoordinator(CoordinateRequest.newBuilder().setPutSource(put)).getSource();
   }
 
   /** Like {@link #put}, and replaces who may import from the source. Needs an admin token. */
@@ -70,15 +63,7 @@ public final class SourceRegistryClient {
             .setFileSystem(fileSystem)
             .setSource(source)
             .setUsers(users);
-    String remedy = "upgrade them to open a source to users";
-    ImportSource stored =
-        client
-            .callCoordinatorIfSupported(CoordinateRequest.newBuilder().setPutSource(put), remedy)
-            .getSource();
-    if (!stored.getUsers().equals(users)) {
-      throw new IOException("the metaservers run an older version: " + remedy);
-    }
-    return stored;
+    return client.callCoordinator(CoordinateRequest.newBuilder().setPutSource(put)).getSource();
   }
 
   /** Warns if mounts with other tokens will not read the source. */
@@ -103,15 +88,7 @@ public final class SourceRegistryClient {
     if (source.hasUsers()) {
       put.setUsers(source.getUsers());
     }
-    ImportSource stored =
-        client
-            .callCoordinatorIfSupported(
-                CoordinateRequest.newBuilder().setPutSource(put), "upgrade them to import files")
-            .getSource();
-    if (stored.getId() != source.getId()) {
-      throw new IOException(
-          "the metaservers run an older version: upgrade them to load sources that have moved");
-    }
+    client.callCoordinator(CoordinateRequest.newBuilder().setPutSource(put));
   }
 
   /** Gives registered sources their new locations and credentials, in one step. Idempotent. */
@@ -119,8 +96,7 @@ public final class SourceRegistryClient {
       throws IOException {
     MoveSourcesRequest.Builder move =
         MoveSourcesRequest.newBuilder().setFileSystem(fileSystem).addAllSources(targets);
-    client.callCoordinatorIfSupported(
-        CoordinateRequest.newBuilder().setMoveSources(move), "upgrade them to move a source");
+    client.callCoordinator(CoordinateRequest.newBuilder().setMoveSources(move));
   }
 
   /**

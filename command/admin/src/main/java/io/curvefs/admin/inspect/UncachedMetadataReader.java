@@ -3,7 +3,6 @@ package io.curvefs.admin.inspect;
 import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.meta.bulk.InlineBlockDrain;
 import io.curvefs.client.meta.session.RpcFutures;
-import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
@@ -48,8 +47,8 @@ public final class UncachedMetadataReader extends UncachedInodeReader {
 
   /**
    * Whether another file references an object of a file's extents, be it in a snapshot, in the
-   * trash or removed but open. Only for chunks that are marked as shared; an older metaserver
-   * always reports them. A concurrent clone may be missed, so nothing may be deleted on this basis.
+   * trash or removed but open. Only for chunks that are marked as shared. A concurrent clone may be
+   * missed, so nothing may be deleted on this basis.
    */
   public boolean isSharedWithOthers(InodeId file, List<Extent> extents) throws IOException {
     List<Slice> slices = ReferencedObjectSet.of(extents).toSlices();
@@ -73,18 +72,11 @@ public final class UncachedMetadataReader extends UncachedInodeReader {
     }
     GetInlineBlock.Builder get =
         GetInlineBlock.newBuilder().setInode(file.value()).setSlice(object.sliceId());
-    try {
-      ReadReply reply =
-          routingSource()
-              .retryAfterSplit(
-                  () -> send(groupOf(file), ReadRequest.newBuilder().setGetInlineBlock(get)));
-      return reply.hasInlineBlock() ? Optional.of(reply.getInlineBlock()) : Optional.empty();
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.BAD_REQUEST) {
-        throw e;
-      }
-      return Optional.empty(); // an older metaserver has no inline blocks
-    }
+    ReadReply reply =
+        routingSource()
+            .retryAfterSplit(
+                () -> send(groupOf(file), ReadRequest.newBuilder().setGetInlineBlock(get)));
+    return reply.hasInlineBlock() ? Optional.of(reply.getInlineBlock()) : Optional.empty();
   }
 
   /** Waits until the current inline blocks of the file system are uploaded. */

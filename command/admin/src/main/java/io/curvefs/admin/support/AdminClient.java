@@ -3,7 +3,6 @@ package io.curvefs.admin.support;
 import com.google.protobuf.MessageLite;
 import io.curvefs.client.control.KnownClusters;
 import io.curvefs.client.meta.session.RoutingSource;
-import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.GroupSplits;
 import io.curvefs.id.RaftGroupId;
@@ -117,21 +116,9 @@ public final class AdminClient implements AutoCloseable {
     }
   }
 
-  /**
-   * Like {@link #callCoordinator}, for a request that older server versions do not support.
-   *
-   * @param remedy advice for the error message in that case
-   */
-  public CoordinateReply callCoordinatorIfSupported(
-      CoordinateRequest.Builder request, String remedy) throws IOException {
-    try {
-      return callCoordinator(request, DEFAULT_TIMEOUT);
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() == ErrorCode.BAD_REQUEST) {
-        throw new IOException("the metaservers run an older version: " + remedy, e);
-      }
-      throw e;
-    }
+  /** Calls the coordinator with the default timeout. */
+  public CoordinateReply callCoordinator(CoordinateRequest.Builder request) throws IOException {
+    return callCoordinator(request, DEFAULT_TIMEOUT);
   }
 
   /**

@@ -68,7 +68,7 @@ public final class RaftStatsClient {
    * Makes each of these servers connect to the Raft ports of the others.
    *
    * @param ids by address
-   * @return for each server that responds, the ids that it cannot reach; none from older versions
+   * @return for each server that responds, the ids that it cannot reach
    */
   public Map<HostPort, Set<Integer>> probe(Map<HostPort, Integer> ids) {
     ServerStatsRequest request =

@@ -28,8 +28,9 @@ public final class ServerVersions {
     Routing cluster = client.route("", timeout);
     Deadline deadline = Deadline.in(client.scheduler(), WAIT_MAX);
     try (ProgressLine progress = new ProgressLine()) {
-      while (!without(cluster, 0).isEmpty() && !deadline.hasPassed()) {
-        progress.show("waiting for the first heartbeat of the metaservers " + without(cluster, 0));
+      while (!unregistered(cluster).isEmpty() && !deadline.hasPassed()) {
+        progress.show(
+            "waiting for the first heartbeat of the metaservers " + unregistered(cluster));
         client.pause(POLL_INTERVAL);
         cluster = client.route("", timeout);
       }
@@ -37,16 +38,11 @@ public final class ServerVersions {
     return cluster;
   }
 
-  /** Returns the ids of the metaservers that have not reported at least this feature level. */
-  public static Set<Integer> without(Routing cluster, int features) {
+  private static Set<Integer> unregistered(Routing cluster) {
     Set<Integer> ids = new TreeSet<>(cluster.getCoordinatorsList());
     cluster.getGroupsList().forEach(group -> ids.addAll(group.getServersList()));
     for (ServerInfo server : cluster.getServersList()) {
-      if (server.getFeatures() >= features) {
-        ids.remove(server.getId());
-      } else {
-        ids.add(server.getId());
-      }
+      ids.remove(server.getId());
     }
     return ids;
   }

@@ -2,7 +2,6 @@ package io.curvefs.admin.support;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cli.terminal.ProgressLine;
-import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.ConfirmSettingsRequest;
 import io.curvefs.proto.CoordinateReply;
@@ -60,12 +59,9 @@ public record SettingsWait(AdminClient client, Consumer<String> warn) {
       boolean servers = awaitRound(request.clone());
       return (!mounts || awaitRound(request.setMounts(true))) && servers;
     } catch (ErrorCodeException e) {
-      // A coordinator of release 0.5 rejects an unknown request with one of these codes.
-      boolean isOlder =
-          e.errorCode() == ErrorCode.BAD_REQUEST || e.errorCode() == ErrorCode.NOT_GRANTED;
       warn.accept(
           "the change is stored, but may take 10 s to reach all hosts, because it cannot be confirmed: "
-              + (isOlder ? "the metaservers run an older version" : e.getMessage()));
+              + e.getMessage());
       return false;
     }
   }

@@ -40,7 +40,7 @@ class ClusterCheckTest {
         .setRows(42);
   }
 
-  private static ServerStatsReply.Builder outdatedServer(long applied) {
+  private static ServerStatsReply.Builder appliedUpTo(long applied) {
     return ServerStatsReply.newBuilder()
         .addValues(
             MetricValue.newBuilder()
@@ -49,7 +49,7 @@ class ClusterCheckTest {
   }
 
   private static ServerStatsReply.Builder server(long applied, ReplicaIntegrity.Builder replica) {
-    return outdatedServer(applied).addIntegrity(replica).addRepairs(EARLIER_REPAIR);
+    return appliedUpTo(applied).addIntegrity(replica).addRepairs(EARLIER_REPAIR);
   }
 
   private void report(int server, ServerStatsReply.Builder report) {
@@ -174,35 +174,6 @@ class ClusterCheckTest {
     check.update(Map.of());
 
     assertFails("exits when it finds damage", "its log");
-  }
-
-  @Test
-  void servers_of_an_earlier_release_raise_no_alarm() {
-    report(State.VERIFIED);
-    report(2, outdatedServer(INDEX));
-    report(3, outdatedServer(INDEX));
-
-    assertThat(result().hasPassed()).isTrue();
-    assertThat(result().lines())
-        .containsExactly(
-            "no damage found in 1 replica",
-            "servers 2 and 3 cannot be checked until they are upgraded");
-    assertThat(result().toJson()).containsEntry("complete", false);
-  }
-
-  @Test
-  void a_leader_of_an_earlier_release_raises_no_alarm_and_hides_none() {
-    check.unsupported();
-    report(1, outdatedServer(INDEX));
-    assertThat(waitSeconds()).isZero();
-    assertThat(result().hasPassed()).isTrue();
-    assertThat(result().lines())
-        .containsExactly(
-            "server 1 cannot be checked until it is upgraded",
-            "a group whose leader is older than 0.9 cannot be checked on any of its members");
-
-    report(2, server(0, replica(State.DAMAGED)));
-    assertFails("on server 2 is damaged");
   }
 
   @Test

@@ -462,7 +462,7 @@ class ClusterHealthReportTest {
   @Test
   void the_age_of_the_oldest_check_is_shown_and_never_makes_a_cluster_unhealthy() {
     up(1, 0, 1, 2);
-    assertThat(lastCheck()).as("only servers of 0.8").isEmpty();
+    assertThat(lastCheck()).as("no replica runs").isEmpty();
 
     servers.clear();
     up(1, reports(replica(1, State.UNCHECKED)), 0, 1, 2);
@@ -475,8 +475,7 @@ class ClusterHealthReportTest {
             replica(2, State.VERIFIED).setCheckedMillis(9_400_000)));
     up(3);
     assertThat(lastCheck())
-        .hasValue(
-            "oldest replica check: 10m ago; 1 of 3 replicas has not been checked yet; server 3 cannot be checked until it is upgraded");
+        .hasValue("oldest replica check: 10m ago; 1 of 3 replicas has not been checked yet");
     assertThat(lines()).containsExactly("healthy");
     assertThat(json(1)).containsEntry("oldest_check_time", "1970-01-01T02:36:40Z");
     assertThat(json(0)).containsEntry("unchecked_replicas", 1L);

@@ -42,13 +42,9 @@ class JobRankingReportTest {
   @Test
   void each_cause_of_an_incomplete_ranking_is_named() {
     JobRankingReport report =
-        report(
-            JobRanking.newBuilder()
-                .setMountsOutdated(1)
-                .setMountsAwaitingHeartbeat(2)
-                .setMountsUnresponsive(3));
+        report(JobRanking.newBuilder().setMountsAwaitingHeartbeat(2).setMountsUnresponsive(3));
     assertThat(report.text())
-        .contains("0 of 6", "1 mount has an older version", "2 mounts have no heartbeat yet")
+        .contains("0 of 5", "2 mounts have no heartbeat yet")
         .contains("3 mounts have no recent heartbeat")
         .doesNotContain("no job");
     assertThat(report.toJson()).containsEntry("complete", false);

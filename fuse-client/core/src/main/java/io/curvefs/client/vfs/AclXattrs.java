@@ -4,7 +4,6 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
-import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -28,7 +27,6 @@ final class AclXattrs {
   private static final int SPECIAL_BITS = 07000;
 
   private final NamespaceClient namespace;
-  private final MetaClient meta;
   private final OpenFiles files;
   private final Chmod chmod;
 
@@ -38,9 +36,8 @@ final class AclXattrs {
     Attributes set(SetAttributes.Builder mode) throws IOException;
   }
 
-  AclXattrs(NamespaceClient namespace, MetaClient meta, OpenFiles files, Chmod chmod) {
+  AclXattrs(NamespaceClient namespace, OpenFiles files, Chmod chmod) {
     this.namespace = namespace;
-    this.meta = meta;
     this.files = files;
     this.chmod = chmod;
   }
@@ -127,9 +124,6 @@ final class AclXattrs {
   }
 
   private void change(SetSecurityAttributes.Builder set) throws IOException {
-    if (!meta.supportsExtendedFeatures()) {
-      throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
-    }
     // pending writes and mode changes would undo this change
     files.flush(new InodeId(set.getInode()));
     namespace.setAcl(set);

@@ -48,11 +48,7 @@ public final class FileCloner {
     FileIo original = source.data;
     FileHandle open = files.use(copyHandle);
     FileIo copy = open.data;
-    if (!copy.isInBucket()
-        || !meta.supportsExtendedFeatures()
-        || offset != copyOffset
-        || original.isDirty()
-        || copy.isDirty()) {
+    if (!copy.isInBucket() || offset != copyOffset || original.isDirty() || copy.isDirty()) {
       throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
     open.throwIfDataDropped();

@@ -314,12 +314,7 @@ final class HostFileLocks {
     } else if (change.getType() == FileLock.Type.EXCLUSIVE && fence() == null) {
       files.drain(inode); // data written before the lock must not be lost with the lock
     }
-    Attributes now;
-    try {
-      now = request(change, own, contention);
-    } catch (ErrorCodeException e) {
-      throw e.errorCode() == ErrorCode.BAD_REQUEST ? new ErrorCodeException(ErrorCode.ENOLCK) : e;
-    }
+    Attributes now = request(change, own, contention);
     if (dropped != null) {
       throw dropped; // deferred until now: few programs retry an unlock
     }

@@ -21,8 +21,6 @@ import java.nio.ByteBuffer;
  * only accounted for; on volumes it is allocated by writing zeros into holes. Thread-safe.
  */
 public final class SparseFileOperations {
-  /** The maximum number of retries to extend a file that other mounts keep changing. */
-  private static final int EXTEND_RETRIES_MAX = 100;
 
   private static final ByteBuffer ZEROS = ByteBuffer.allocate(128 << 10).asReadOnlyBuffer();
 
@@ -121,14 +119,12 @@ public final class SparseFileOperations {
       throws IOException {
     if (!open.data.isInBucket()) {
       open.runExclusively(() -> fill(open, begin, end));
-    } else if (meta.supportsExtendedFeatures()) {
+    } else {
       updatePreallocation(
           open.data,
           begin,
           end,
           keepLength ? Preallocate.Kind.KEEP_LENGTH : Preallocate.Kind.EXTEND);
-    } else if (!keepLength && lengthOf(open.data) < end) {
-      extend(open.data, end);
     }
   }
 
@@ -185,39 +181,6 @@ public final class SparseFileOperations {
 
   private static SetAttributes.Builder length(FileIo file, long length) {
     return SetAttributes.newBuilder().setInode(file.inode().value()).setLength(length);
-  }
-
-  /** Only extends the file, which is all that older metaservers support. */
-  private void extend(FileIo file, long end) throws IOException {
-    SetAttributes.Builder set = length(file, end);
-    for (int tries = 0; ; tries++) {
-      try {
-        Attributes after = file.setAttributes(set, () -> extendIfUnchanged(set));
-        if (set.hasBasedOn()) {
-          files.pageCache.changedLocally(
-              file.inode(), after.previousDataVersion(), after.dataVersion());
-          file.changed();
-        }
-        return;
-      } catch (ErrorCodeException e) {
-        if (e.errorCode() != ErrorCode.CHANGED || tries == EXTEND_RETRIES_MAX) {
-          throw e;
-        }
-      }
-    }
-  }
-
-  /**
-   * Extends the file conditionally on its current version, because another mount may extend it
-   * concurrently.
-   */
-  private Attributes extendIfUnchanged(SetAttributes.Builder set) throws ErrorCodeException {
-    Attributes now = namespace.freshAttributes(new InodeId(set.getInode()));
-    if (now.length() >= set.getLength()) {
-      set.clearBasedOn();
-      return now;
-    }
-    return namespace.setAttributes(set.setBasedOn(now.dataVersion()));
   }
 
   /**

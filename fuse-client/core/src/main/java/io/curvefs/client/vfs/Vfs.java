@@ -97,7 +97,7 @@ public final class Vfs {
             pending.log(),
             writeback,
             privateDirectories);
-    this.listingFilter = new ListingFilter(namespace, meta, options.listsSnapshots());
+    this.listingFilter = new ListingFilter(namespace, options.listsSnapshots());
     this.entries =
         new EntryOperations(
             namespace, privateDirectories, files, quotas, listingFilter, writeback, options);
@@ -118,7 +118,7 @@ public final class Vfs {
             meta,
             files,
             control,
-            new AclXattrs(namespace, meta, files, attributes::set),
+            new AclXattrs(namespace, files, attributes::set),
             options);
     this.options = options;
     this.directories =

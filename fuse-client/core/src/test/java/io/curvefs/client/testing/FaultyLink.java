@@ -36,7 +36,7 @@ public final class FaultyLink implements AutoCloseable {
   private final RpcClient rpc = new RpcClient(1);
   private final RpcServer server;
   private volatile boolean down;
-  private volatile boolean releasedServer;
+  private volatile boolean forgetsSessions;
   private volatile boolean declinesInline;
   private volatile boolean losesCommitReplies;
   private volatile Predicate<MessageLite> dropped = request -> false;
@@ -105,9 +105,9 @@ public final class FaultyLink implements AutoCloseable {
     down = false;
   }
 
-  /** From now on requests are refused that metaservers without session recovery do not know. */
-  public void actAsReleasedServer() {
-    releasedServer = true;
+  /** From now on the replies and locks of expired sessions are gone, as after a long absence. */
+  public void forgetExpiredSessions() {
+    forgetsSessions = true;
   }
 
   /** From now on commits with inline blocks are declined. */
@@ -148,8 +148,11 @@ public final class FaultyLink implements AutoCloseable {
     if (down || dropped.test(request)) {
       return unreachable();
     }
-    if (releasedServer && isNew(request)) {
-      return RpcErrors.failedWith(ErrorCode.BAD_REQUEST, "a request this server does not know");
+    if (forgetsSessions && request instanceof ReadRequest read && read.hasGetLostReply()) {
+      return RpcErrors.failedWith(ErrorCode.EIO, "the replies are no longer stored");
+    }
+    if (forgetsSessions && request instanceof MutateRequest change && change.hasReclaimLocks()) {
+      return RpcErrors.failedWith(ErrorCode.ENOLCK, "the locks are no longer stored");
     }
     if (declinesInline
         && request instanceof MutateRequest change
@@ -183,11 +186,6 @@ public final class FaultyLink implements AutoCloseable {
     down = true;
     next.happened.complete(true);
     return unreachable();
-  }
-
-  private static boolean isNew(MessageLite request) {
-    return (request instanceof ReadRequest read && read.hasGetLostReply())
-        || (request instanceof MutateRequest change && change.hasReclaimLocks());
   }
 
   /** Clients retry this as they do a timeout, only sooner. */

@@ -12,9 +12,6 @@ import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.fault.FaultyObjectStore;
 import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
-import io.curvefs.proto.CoordinateRequest;
-import io.curvefs.proto.ServerHeartbeatRequest;
-import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
 import java.io.IOException;
@@ -212,31 +209,5 @@ class AttributesBehindWritesTest {
     handle = mount.vfs.handles().open(file, OpenMode.READ).handle();
     assertThat(mount.vfs.attributes().get(file).mode()).isEqualTo(0600);
     assertThat(elsewhere().mode()).isEqualTo(0600);
-  }
-
-  @Test
-  void a_metaserver_of_an_earlier_version_is_told_of_them_before() throws IOException {
-    register(3);
-    end();
-    begin();
-    write(1000);
-    setAll();
-    mount.vfs.writes().flushOnClose(handle);
-    assertAllSet(elsewhere(), 1000);
-    assertThat(mount.requests("SET_ATTRIBUTES")).isEqualTo(1);
-    register(4);
-  }
-
-  /** The coordinator hears of a second metaserver, which is there by name only. */
-  private static void register(int features) throws IOException {
-    ServerInfo.Builder second =
-        ServerInfo.newBuilder()
-            .setId(2)
-            .setHost(cluster.addresses().get(0).host())
-            .setPort(cluster.addresses().get(0).port())
-            .setFeatures(features);
-    cluster.coordinate(
-        CoordinateRequest.newBuilder()
-            .setServerHeartbeat(ServerHeartbeatRequest.newBuilder().setServer(second)));
   }
 }

@@ -258,7 +258,7 @@ class PinnedNamesTest {
 
   @Test
   void a_mounts_own_transactions_do_not_pause_its_pinning() throws Exception {
-    KernelNameTracker tracker = Objects.requireNonNull(reader.meta.kernelNames());
+    KernelNameTracker tracker = reader.meta.kernelNames();
     String removed = directoryInAnotherGroup();
     String moved = directoryInAnotherGroup();
     InodeId target = reader.namespace.child(ROOT, name(directoryInAnotherGroup()));
@@ -476,7 +476,7 @@ class PinnedNamesTest {
   @ValueSource(booleans = {false, true})
   void delaying_the_replacement_or_reuse_of_a_name_pauses_private_pins(boolean isReuse)
       throws Exception {
-    KernelNameTracker tracker = Objects.requireNonNull(reader.meta.kernelNames());
+    KernelNameTracker tracker = reader.meta.kernelNames();
     InodeId job = make(ROOT, "job", FileType.DIRECTORY).id();
     double before = cluster.nameWaits();
     // Repeated, because a starved writer can come after the pin has expired. The count of waits

@@ -39,9 +39,6 @@ import java.util.function.Function;
  * groups, so that no result is missing or repeated. Thread-safe.
  */
 public class UncachedInodeReader {
-  /** The error text for a request that the metaservers do not support. */
-  public static final String UPGRADE =
-      "some metaservers run an older version: upgrade all of them, one at a time, and try again";
 
   private static final int INODES_PER_REQUEST = 1000;
   private static final int CHUNKS_PER_REQUEST = 64;
@@ -104,9 +101,7 @@ public class UncachedInodeReader {
       if (!(e.getCause() instanceof ErrorCodeException refused)) {
         throw e;
       }
-      throw refused.errorCode() == ErrorCode.BAD_REQUEST
-          ? new IOException(UPGRADE, refused)
-          : refused;
+      throw refused;
     }
   }
 

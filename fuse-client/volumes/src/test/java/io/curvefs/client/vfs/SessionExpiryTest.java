@@ -386,8 +386,8 @@ class SessionExpiryTest {
   }
 
   @Test
-  void without_session_recovery_only_what_is_safe_is_retried() throws Exception {
-    link.actAsReleasedServer();
+  void without_stored_replies_only_what_is_safe_is_retried() throws Exception {
+    link.forgetExpiredSessions();
     long handle = create("file");
     vfs.writes().write(handle, 0, random(1, 100));
     expiring(KindCase.COMMIT, Loss.REPLY, () -> vfs.writes().flush(handle));

@@ -15,8 +15,7 @@ import io.curvefs.id.SliceId;
  * one. A restarted worker resumes its predecessor's session, and so continues its counter too.
  *
  * <p>The counter starts at the current time, because a session ID can be reused after a restore
- * from a backup. That is possible if some metaservers run an older version, or if more than one
- * session per second was created.
+ * from a backup. That is possible if more than one session per second was created.
  *
  * <p>Once the counter has cycled through all its values, the next cycle uses other sessions, so
  * that no ID repeats. From the second cycle on, {@code curvefs clients} therefore lists the mount

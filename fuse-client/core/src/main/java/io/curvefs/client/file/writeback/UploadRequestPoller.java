@@ -21,9 +21,7 @@ import org.slf4j.LoggerFactory;
 final class UploadRequestPoller implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(UploadRequestPoller.class);
 
-  /**
-   * The pause after a failed poll. A metaserver of release 0.6, for example, rejects every poll.
-   */
+  /** The pause after a failed poll. */
   private static final Duration PAUSE = Duration.ofSeconds(2);
 
   /** A file with journaled blocks. */

@@ -34,8 +34,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Sends the batched requests of tree jobs. Reads take no leases and bypass the caches, so a large
- * tree evicts nothing. Mutations are applied exactly once and require {@link
- * MetaClient#supportsBatches}. Thread-safe.
+ * tree evicts nothing. Mutations are applied exactly once. Thread-safe.
  */
 public final class BatchClient implements TreeReader {
   /**

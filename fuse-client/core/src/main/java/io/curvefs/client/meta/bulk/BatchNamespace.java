@@ -1,6 +1,5 @@
 package io.curvefs.client.meta.bulk;
 
-import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.session.MutationResult;
 import io.curvefs.client.meta.session.MutationSender.MutationCall;
@@ -10,10 +9,7 @@ import io.curvefs.proto.CreateBatch;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/**
- * The namespace that batches change. It keeps the mount's caches current, and removes single
- * entries for metaservers that do not support batches. Thread-safe.
- */
+/** The namespace that batches change. It keeps the mount's caches current. Thread-safe. */
 public interface BatchNamespace {
   /**
    * Updates the caches after a batch of creates.
@@ -31,10 +27,4 @@ public interface BatchNamespace {
 
   /** Forgets an entry that a batch may have moved, and the attributes that change with it. */
   void swapped(InodeId parent, ByteString name);
-
-  /** Returns the file if it stays open here, and no other mount can ever read it. */
-  @CanIgnoreReturnValue
-  @Nullable InodeId unlink(InodeId parent, ByteString name) throws ErrorCodeException;
-
-  void removeDirectory(InodeId parent, ByteString name) throws ErrorCodeException;
 }

@@ -2,7 +2,6 @@ package io.curvefs.client.meta.bulk;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.session.MetaClient;
-import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
@@ -100,12 +99,6 @@ public final class BatchRemover {
    *     parent is gone
    */
   public void remove(InodeId parent, List<NamedInode> entries) throws ErrorCodeException {
-    if (!meta.supportsBatches()) {
-      for (NamedInode entry : entries) {
-        removeSingly(parent, entry);
-      }
-      return;
-    }
     RemoveEntries.Builder remove = RemoveEntries.newBuilder().setParent(parent.value());
     entries.forEach(
         entry -> remove.addEntriesBuilder().setName(entry.name).setChild(entry.inode.getId()));
@@ -114,7 +107,7 @@ public final class BatchRemover {
 
   /**
    * Removes the imported files that still have the import record of the given inode, and skips the
-   * others. Requires {@link MetaClient#supportsImports}.
+   * others.
    *
    * @throws ErrorCodeException ESTALE if the parent is gone
    */
@@ -134,19 +127,5 @@ public final class BatchRemover {
       throws ErrorCodeException {
     MutateRequest.Builder request = MutateRequest.newBuilder().setRemoveEntries(remove);
     pacer.send(() -> namespace.removeEntries(parent, entries, () -> batches.send(parent, request)));
-  }
-
-  private void removeSingly(InodeId parent, NamedInode entry) throws ErrorCodeException {
-    try {
-      if (entry.isDirectory()) {
-        namespace.removeDirectory(parent, entry.name);
-      } else {
-        namespace.unlink(parent, entry.name);
-      }
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.ENOENT) {
-        throw e;
-      }
-    }
   }
 }

@@ -136,13 +136,6 @@ public final class InlineBlockDrain {
         .addAllInodes(inodes)
         .setUpTo(part.upTo)
         .setWaitMillis(waitMillis);
-    try {
-      return reader.read(part.group, request).getInlineBacklog();
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.BAD_REQUEST) {
-        throw e;
-      }
-      return InlineBacklog.getDefaultInstance(); // an older metaserver has no inline blocks
-    }
+    return reader.read(part.group, request).getInlineBacklog();
   }
 }

@@ -113,10 +113,6 @@ public final class TreeView implements TreeReader, AutoCloseable {
       throw new ErrorCodeException(
           ErrorCode.EAGAIN, "gave up after an hour, because " + reason + ": try again later");
     } catch (ErrorCodeException e) {
-      if (e.errorCode() == ErrorCode.BAD_REQUEST) {
-        throw new ErrorCodeException(
-            ErrorCode.EOPNOTSUPP, "the metaservers run a version without snapshots: upgrade them");
-      }
       connection.coordinate(request(nonce).setClose(0), CLOSE_TIMEOUT);
       throw e;
     }

@@ -336,8 +336,7 @@ public final class DelegatingLockClient implements HandoverParticipant {
         || file.granted.size() > LockList.DELEGATED_LOCKS_MAX / 2
         || delegated.size() >= DELEGATIONS_MAX
         || delegated.containsKey(file.inode)
-        || isHandingOver
-        || !meta.routing().getLockDelegations()) {
+        || isHandingOver) {
       return request;
     }
     long id = meta.scheduler().random().nextLong();

@@ -125,8 +125,8 @@ final class CacheRevalidator {
         revalidate(segment, progress, partition);
       } catch (ErrorCodeException e) {
         progress.left = Map.of();
-        // An older metaserver returns BAD_REQUEST. The children of a split have other segments.
-        if (e.errorCode() != ErrorCode.BAD_REQUEST && e.errorCode() != ErrorCode.WRONG_GROUP) {
+        // The children of a split have other segments.
+        if (e.errorCode() != ErrorCode.WRONG_GROUP) {
           latest.remove(segment, progress);
           throw e;
         }

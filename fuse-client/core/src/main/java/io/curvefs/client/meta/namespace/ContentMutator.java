@@ -2,7 +2,6 @@ package io.curvefs.client.meta.namespace;
 
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.cache.InodeCache;
-import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.MutationChannel;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -25,14 +24,11 @@ import org.jspecify.annotations.Nullable;
 
 /** Changes the extents and pending marks of files, and caches the results. Thread-safe. */
 public final class ContentMutator {
-  private final MetaClient meta;
   private final MutationChannel changes;
   private final InodeCache inodeCache;
   private final OwnChunkChanges ownChunks;
 
-  ContentMutator(
-      MetaClient meta, MutationChannel changes, InodeCache inodeCache, OwnChunkChanges ownChunks) {
-    this.meta = meta;
+  ContentMutator(MutationChannel changes, InodeCache inodeCache, OwnChunkChanges ownChunks) {
     this.changes = changes;
     this.inodeCache = inodeCache;
     this.ownChunks = ownChunks;
@@ -42,7 +38,6 @@ public final class ContentMutator {
     return MutateRequest.newBuilder();
   }
 
-  /** Like {@link #share}, requires {@link MetaClient#supportsExtendedFeatures}. */
   public Attributes preallocate(Preallocate.Builder request) throws ErrorCodeException {
     return inodeCache.putMutated(
         changes.change(new InodeId(request.getInode()), mutation().setPreallocate(request)));
@@ -136,18 +131,12 @@ public final class ContentMutator {
   }
 
   /**
-   * Returns a request builder that also carries attribute changes. If the metaservers do not
-   * support that, sends the attributes in a separate request first.
+   * Returns a request builder that also carries attribute changes.
    *
    * @param changed the time at which they were set, or later
    */
-  private MutateRequest.Builder with(SetAttributes attributes, Timestamp changed)
-      throws ErrorCodeException {
+  private static MutateRequest.Builder with(SetAttributes attributes, Timestamp changed) {
     if (attributes.equals(SetAttributes.getDefaultInstance())) {
-      return mutation();
-    }
-    if (!meta.supportsAttributesInCommits()) {
-      setAttributes(attributes, changed);
       return mutation();
     }
     return mutation().setAttributes(attributes).setTime(changed);

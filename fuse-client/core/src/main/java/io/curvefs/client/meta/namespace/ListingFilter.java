@@ -5,7 +5,6 @@ import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.SnapshotDirectoryRule.Kind;
-import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -18,7 +17,6 @@ public final class ListingFilter {
   private static final int KNOWN_MAX = 100_000;
 
   private final NamespaceClient namespace;
-  private final MetaClient meta;
   private final boolean listsSnapshots;
   private final Cache<InodeId, Known> known = Caffeine.newBuilder().maximumSize(KNOWN_MAX).build();
 
@@ -30,15 +28,14 @@ public final class ListingFilter {
    *
    * @param listsSnapshots whether nothing is hidden
    */
-  public ListingFilter(NamespaceClient namespace, MetaClient meta, boolean listsSnapshots) {
+  public ListingFilter(NamespaceClient namespace, boolean listsSnapshots) {
     this.namespace = namespace;
-    this.meta = meta;
     this.listsSnapshots = listsSnapshots;
   }
 
   /** Whether listings omit the subdirectory with this name and inode. */
   public boolean hides(ByteString name, InodeId directory) throws ErrorCodeException {
-    if (listsSnapshots || !SnapshotDirectoryRule.matchesName(name) || !meta.supportsBatches()) {
+    if (listsSnapshots || !SnapshotDirectoryRule.matchesName(name)) {
       return false;
     }
     Known last = known.getIfPresent(directory);

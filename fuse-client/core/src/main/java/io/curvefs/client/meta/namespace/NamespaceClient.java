@@ -100,7 +100,7 @@ public final class NamespaceClient implements FileAttributeCache {
     this.locks = new LockClient(meta, this);
     this.uploads = new UploadWaiter(meta, this);
     this.mutator = new NamespaceMutator(meta, changes, cache, removed);
-    this.content = new ContentMutator(meta, changes, inodeCache, ownChunks);
+    this.content = new ContentMutator(changes, inodeCache, ownChunks);
     this.batches = new BatchClient(meta, changes, mutator);
     this.remover = new BatchRemover(meta, batches, mutator);
   }
@@ -120,7 +120,7 @@ public final class NamespaceClient implements FileAttributeCache {
     this.locks = shared.locks;
     this.uploads = shared.uploads;
     this.mutator = new NamespaceMutator(meta, changes, cache, removed);
-    this.content = new ContentMutator(meta, changes, inodeCache, ownChunks);
+    this.content = new ContentMutator(changes, inodeCache, ownChunks);
     this.batches = new BatchClient(meta, changes, mutator);
     this.remover = new BatchRemover(meta, batches, mutator);
   }
@@ -192,21 +192,18 @@ public final class NamespaceClient implements FileAttributeCache {
    */
   public boolean pinName(InodeId parent, ByteString name, InodeId child, Runnable beforeCheck) {
     KernelNameTracker tracker = meta.kernelNames();
-    if (tracker != null && !inodeCache.staysLeased(child, 0)) {
+    if (!inodeCache.staysLeased(child, 0)) {
       tracker.addCandidate(child); // a deadline would make `mayBePinned` true for nothing
       return false;
     }
-    return tracker != null
-        && tracker.add(child)
-        && staysLeased(tracker, parent, name, child, beforeCheck);
+    return tracker.add(child) && staysLeased(tracker, parent, name, child, beforeCheck);
   }
 
   /** Like {@link #pinName}; see {@link KernelNameTracker#addPrivate}. */
   public boolean pinPrivateName(
       InodeId parent, ByteString name, InodeId child, Runnable beforeCheck) {
     KernelNameTracker tracker = meta.kernelNames();
-    return tracker != null
-        && inodeCache.staysLeased(child, 0)
+    return inodeCache.staysLeased(child, 0)
         && tracker.addPrivate(child)
         && staysLeased(tracker, parent, name, child, beforeCheck);
   }
@@ -227,23 +224,17 @@ public final class NamespaceClient implements FileAttributeCache {
   /** Like {@link #pinName}, but for all names of an inode. */
   public boolean pinInode(InodeId inode) {
     KernelNameTracker tracker = meta.kernelNames();
-    return tracker != null
-        && tracker.add(inode)
-        && inodeCache.staysLeased(inode, KernelNameTracker.LIFETIME_NANOS);
+    return tracker.add(inode) && inodeCache.staysLeased(inode, KernelNameTracker.LIFETIME_NANOS);
   }
 
   /** Whether the kernel may reach an inode by a pinned name, and so without a lookup. */
   public boolean mayBePinned(InodeId inode) {
-    KernelNameTracker tracker = meta.kernelNames();
-    return tracker != null && tracker.millisLeft(inode) > 0;
+    return meta.kernelNames().millisLeft(inode) > 0;
   }
 
   /** See {@link KernelNameTracker#pause}. */
   public void pausePinning() {
-    KernelNameTracker tracker = meta.kernelNames();
-    if (tracker != null) {
-      tracker.pause();
-    }
+    meta.kernelNames().pause();
   }
 
   /**
@@ -564,7 +555,7 @@ public final class NamespaceClient implements FileAttributeCache {
     return meta.isAlreadyApplied();
   }
 
-  /** Sets ACLs and capabilities. Requires {@link MetaClient#supportsExtendedFeatures}. */
+  /** Sets ACLs and capabilities. */
   public void setAcl(SetSecurityAttributes.Builder set) throws ErrorCodeException {
     inodeCache.putMutated(
         changes.changeOnce(new InodeId(set.getInode()), mutation().setSetSecurityAttributes(set)));

@@ -185,7 +185,7 @@ public final class NamespaceMutator implements BatchNamespace {
   /** Sets the {@link MutationScopes scope} of a request that removes a name, if that is cached. */
   private void declareScope(MutateRequest.Builder request, InodeId parent, ByteString name) {
     InodeId last = names.lastChild(parent, name);
-    if (last != null && changes.sender().supportsScopes()) {
+    if (last != null) {
       addToScope(request, parent, last);
     }
   }
@@ -199,7 +199,6 @@ public final class NamespaceMutator implements BatchNamespace {
   }
 
   @CanIgnoreReturnValue
-  @Override
   public @Nullable InodeId unlink(InodeId parent, ByteString name) throws ErrorCodeException {
     LookupResult known = names.find(parent, name);
     Unlink.Builder unlink = Unlink.newBuilder().setParent(parent.value()).setName(name);
@@ -215,7 +214,6 @@ public final class NamespaceMutator implements BatchNamespace {
     return changed.reply().getIsPrivate() ? new InodeId(changed.reply().getInode().getId()) : null;
   }
 
-  @Override
   public void removeDirectory(InodeId parent, ByteString name) throws ErrorCodeException {
     LookupResult known = names.find(parent, name);
     RemoveDir.Builder remove = RemoveDir.newBuilder().setParent(parent.value()).setName(name);
@@ -336,8 +334,7 @@ public final class NamespaceMutator implements BatchNamespace {
   /**
    * Renames an entry unless the new name exists.
    *
-   * @throws ErrorCodeException EEXIST if it exists; EINVAL if the metaserver is too old to support
-   *     this
+   * @throws ErrorCodeException EEXIST if it exists
    */
   public void renameNoReplace(
       InodeId parent, ByteString name, InodeId newParent, ByteString newName)
@@ -345,11 +342,7 @@ public final class NamespaceMutator implements BatchNamespace {
     rename(parent, name, newParent, newName, mutation()::setRenameToNew);
   }
 
-  /**
-   * Atomically exchanges two entries.
-   *
-   * @throws ErrorCodeException EINVAL if the metaserver is too old to support this
-   */
+  /** Atomically exchanges two entries. */
   public void exchange(InodeId parent, ByteString name, InodeId otherParent, ByteString otherName)
       throws ErrorCodeException {
     rename(parent, name, otherParent, otherName, mutation()::setExchange);
@@ -381,9 +374,6 @@ public final class NamespaceMutator implements BatchNamespace {
       if (!mutation.hasExchange()) {
         expireRemoved(replaced);
       }
-    } catch (ErrorCodeException e) {
-      boolean isUnknown = e.errorCode() == ErrorCode.BAD_REQUEST && !mutation.hasRename();
-      throw isUnknown ? new ErrorCodeException(ErrorCode.EINVAL) : e;
     } finally {
       inodeCache.invalidate(parent);
       inodeCache.invalidate(newParent);

@@ -1,7 +1,6 @@
 package io.curvefs.client.meta.session;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
@@ -115,8 +114,8 @@ public final class MappedFileClient implements AutoCloseable {
     }
   }
 
-  /** Returns the session in which the change was made, or null if the leader is too old. */
-  private @Nullable SessionId send(InodeId inode, boolean isMapped) throws ErrorCodeException {
+  /** Returns the session in which the change was made. */
+  private SessionId send(InodeId inode, boolean isMapped) throws ErrorCodeException {
     RaftGroupId group = routes.groupOf(inode);
     meta.use(group);
     startPolling(group);
@@ -124,20 +123,13 @@ public final class MappedFileClient implements AutoCloseable {
         MutateRequest.newBuilder()
             .setSetMapped(SetMapped.newBuilder().setInode(inode.value()).setMapped(isMapped));
     Deadline deadline = meta.mutations().deadline();
-    try {
-      return meta.mutations()
-          .inSession(
-              deadline,
-              session -> {
-                meta.mutations().mutate(inode, session, request, deadline);
-                return session.id;
-              });
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.BAD_REQUEST) {
-        throw e;
-      }
-      return null;
-    }
+    return meta.mutations()
+        .inSession(
+            deadline,
+            session -> {
+              meta.mutations().mutate(inode, session, request, deadline);
+              return session.id;
+            });
   }
 
   private Stream<InodeId> filesOf(RaftGroupId group) {

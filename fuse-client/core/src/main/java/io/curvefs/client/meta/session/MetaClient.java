@@ -347,9 +347,9 @@ public final class MetaClient implements AutoCloseable {
     return leases;
   }
 
-  /** Returns null unless all metaservers wait for the names that kernels cache. */
-  public @Nullable KernelNameTracker kernelNames() {
-    return routes.current().getKernelNames() ? kernelNames : null;
+  /** Returns the names that the kernel may use without a lookup. */
+  public KernelNameTracker kernelNames() {
+    return kernelNames;
   }
 
   /** Registers a cache for as long as this client exists, unless it uses no leases. */
@@ -405,31 +405,6 @@ public final class MetaClient implements AutoCloseable {
   /** Returns the last received routing, which contains secrets. */
   public Routing routing() {
     return routes.current();
-  }
-
-  /** Whether all metaservers understand {@code MutateRequest.attributes}. */
-  public boolean supportsAttributesInCommits() {
-    return routes.current().getAttributesWithCommits();
-  }
-
-  /** Whether all metaservers support locks, ACLs, quotas, preallocation and shared objects. */
-  public boolean supportsExtendedFeatures() {
-    return routes.current().getPosixFeatures();
-  }
-
-  /** Whether all metaservers understand the requests of {@code BatchClient}. */
-  public boolean supportsBatches() {
-    return routes.current().getBatches();
-  }
-
-  /** Whether all metaservers honour {@code NewEntry.ctime}. */
-  public boolean supportsChangeTimesInBatches() {
-    return routes.current().getBatchCtimes();
-  }
-
-  /** Whether all metaservers support imported files. */
-  public boolean supportsImports() {
-    return routes.current().getImports();
   }
 
   /** Returns all data groups of the file system. */

@@ -53,7 +53,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
 
   private static final int FAILED_PAUSE_MILLIS = 500;
 
-  /** The pause when no lease is granted because a metaserver runs an older version. */
+  /** The pause when no lease is granted. */
   private static final int NO_LEASE_PAUSE_MILLIS = 1000;
 
   /** The three requests for a first lease take less than this on a link of 200 ms. */

@@ -123,8 +123,7 @@ public final class MetadataReader {
 
   /**
    * Looks up a name. The response contains the dentry, and also the inode if it is stored in the
-   * directory's Raft group. If the name does not exist it contains neither; older metaservers fail
-   * with ENOENT instead.
+   * directory's Raft group. If the name does not exist it contains neither.
    *
    * @param withChunks whether to ask for the first chunks of a file too
    */
@@ -255,17 +254,9 @@ public final class MetadataReader {
     ReadRequest.Builder request =
         ReadRequest.newBuilder()
             .setGetInlineBlock(GetInlineBlock.newBuilder().setInode(inode.value()).setSlice(slice));
-    ReadReply reply;
-    try {
-      reply =
-          RpcFutures.await(
-              scheduler, send(routes.groupOf(inode), request, 0, Deadline.in(scheduler, max)));
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() == ErrorCode.BAD_REQUEST) {
-        return null; // an older metaserver has no inline blocks
-      }
-      throw e;
-    }
+    ReadReply reply =
+        RpcFutures.await(
+            scheduler, send(routes.groupOf(inode), request, 0, Deadline.in(scheduler, max)));
     if (!reply.hasInlineBlock()) {
       return null;
     }

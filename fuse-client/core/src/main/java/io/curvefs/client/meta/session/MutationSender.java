@@ -141,9 +141,8 @@ public final class MutationSender {
         log.info("inode {}: reclaimed its locks in session {}", claim.file(), session.id);
       }
     } catch (ErrorCodeException e) {
-      // ENOENT: the file was deleted. BAD_REQUEST: the metaserver runs an older version.
-      if (!Set.of(ErrorCode.ENOLCK, ErrorCode.ENOENT, ErrorCode.BAD_REQUEST)
-          .contains(e.errorCode())) {
+      // ENOENT: the file was deleted.
+      if (!Set.of(ErrorCode.ENOLCK, ErrorCode.ENOENT).contains(e.errorCode())) {
         throw e;
       }
       if (claim.rejected(from) && !claim.isIdle()) {
@@ -151,11 +150,6 @@ public final class MutationSender {
       }
     }
     return !claim.isLost();
-  }
-
-  /** Whether all metaservers check the {@link MutationScopes scope} of a mutation. */
-  public boolean supportsScopes() {
-    return routes.current().getMutationScopes();
   }
 
   public Deadline deadline() {
@@ -282,9 +276,7 @@ public final class MutationSender {
       this.claim = claim;
       this.owner = owner;
       DeleterScope.addTo(request, host);
-      if (supportsScopes()) {
-        MutationScopes.declare(request, where);
-      }
+      MutationScopes.declare(request, where);
     }
 
     MutationResult run() throws ErrorCodeException {
@@ -342,7 +334,7 @@ public final class MutationSender {
           throw e;
         }
       }
-      // No replies were stored, as with older versions. A commit can detect whether it was already
+      // The replies are no longer stored. A commit can detect whether it was already
       // applied.
       if (request.hasCommit()) {
         request.getCommitBuilder().setRepeated(true);
@@ -383,7 +375,7 @@ public final class MutationSender {
 
   /** Whether a failure means that the group cannot tell if an earlier request was applied. */
   static boolean isReplyGone(ErrorCodeException failure) {
-    return failure.errorCode() == ErrorCode.EIO || failure.errorCode() == ErrorCode.BAD_REQUEST;
+    return failure.errorCode() == ErrorCode.EIO;
   }
 
   /**
@@ -476,9 +468,7 @@ public final class MutationSender {
     if (!request.hasTime()) { // otherwise keep the timestamp that this mount has already exposed
       request.setTime(scheduler.now());
     }
-    if (supportsScopes()) {
-      MutationScopes.declareIfEmpty(request);
-    }
+    MutationScopes.declareIfEmpty(request);
     Set<EntryName> removed = MutationScopes.removedNames(request);
     MetadataReadLeaseTracker.PendingMutation change =
         leases.beginMutation(group, MutationScopes.of(request), removed);

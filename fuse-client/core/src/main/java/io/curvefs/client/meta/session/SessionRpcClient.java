@@ -23,7 +23,6 @@ import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.time.Scheduler;
-import io.curvefs.slice.Sites;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.LongSupplier;
@@ -134,10 +133,6 @@ final class SessionRpcClient {
           ErrorCode.NO_SUCH_FILE_SYSTEM,
           "file system '%s' was replaced from a backup or dump: unmount it and mount it again"
               .formatted(fileSystem));
-    }
-    String cacheCluster = Sites.cacheCluster(latest.getFileSystem(), description.getSite());
-    if (latest.hasCacheCluster() && !latest.getCacheCluster().getName().equals(cacheCluster)) {
-      latest = latest.toBuilder().clearCacheCluster().build(); // older servers ignore the site
     }
     return routes.withFormerTokens(latest);
   }

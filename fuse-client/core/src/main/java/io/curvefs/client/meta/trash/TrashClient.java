@@ -132,7 +132,7 @@ public final class TrashClient {
 
   /**
    * Returns the time after which removed entries may be the only complete predecessors of
-   * write-back data, as in {@code Trashed.time}. Metaservers of 0.6 do not check that themselves.
+   * write-back data, as in {@code Trashed.time}.
    */
   public long unprotectedUntil() throws ErrorCodeException {
     FileSystem fileSystem = meta.latestFileSystem();

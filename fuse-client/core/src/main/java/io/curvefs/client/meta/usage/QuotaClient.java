@@ -68,8 +68,7 @@ public final class QuotaClient {
   }
 
   /**
-   * Sets a quota, and returns before the tree's existing content is counted. Requires {@link
-   * MetaClient#supportsExtendedFeatures}.
+   * Sets a quota, and returns before the tree's existing content is counted.
    *
    * @param quota the new quota, or null to remove it
    */

@@ -384,7 +384,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     if (isAdmin || name.equals(TreeProtocol.TICKET) || name.equals(TreeProtocol.BASIC_TICKET)) {
       ServedMount mount = served;
       boolean rightsUnknown = caller.thread() == 0 && name.equals(TreeProtocol.TICKET);
-      if (mount == null || !mount.meta().supportsBatches() || rightsUnknown) {
+      if (mount == null || rightsUnknown) {
         throw new ErrorCodeException(ErrorCode.EOPNOTSUPP); // the command clones file by file
       }
       String ticket = (isAdmin ? ADMIN_TICKET_PREFIX : "") + UUID.randomUUID();
@@ -525,10 +525,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     }
     CallerProcess process = CallerProcess.of(caller, isAdmin, acls);
     InodeId source = tickets.getIfPresent(request.getClone().getSource());
-    TreeJob created =
-        mount.meta().supportsBatches()
-            ? create(request, mount.vfs, mount.sources)
-            : TreeJobs::reject;
+    TreeJob created = create(request, mount.vfs, mount.sources);
     try {
       process =
           process.with(
@@ -557,13 +554,6 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       reservation.close();
       throw e;
     }
-  }
-
-  private static void reject(TreeJobContext job) throws ErrorCodeException {
-    throw new ErrorCodeException(
-        ErrorCode.EOPNOTSUPP,
-        "some metaservers run an earlier version, which does not support this command:"
-            + " upgrade all of them");
   }
 
   /** Cancels all jobs, and waits for their batches in flight. */

@@ -1,7 +1,6 @@
 package io.curvefs.client.tree.writeback;
 
 import io.curvefs.client.caller.TreeServices;
-import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.WritebackInheritance;
@@ -35,9 +34,6 @@ public record ChooseWritebackJob(TreeServices mount, WritebackMode mode, boolean
     if (mount.meta().fileSystem().hasVolumeStorage()) {
       throw new ErrorCodeException(
           ErrorCode.EOPNOTSUPP, "write-back needs a file system in a bucket, not on volumes");
-    }
-    if (!mount.meta().routing().getPendingWrites()) {
-      throw new ErrorCodeException(ErrorCode.EOPNOTSUPP, UncachedInodeReader.UPGRADE);
     }
     mount.meta().pendingWrites().requireNoFormatHold("write-back can be set for a directory");
     // Undoing an enable leaves no setting, so a later enable of an ancestor applies here too.
