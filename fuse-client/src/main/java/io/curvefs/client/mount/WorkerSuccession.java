@@ -8,6 +8,7 @@ import io.curvefs.client.control.MountTable;
 import io.curvefs.client.fuse.jnr.FuseConnection;
 import io.curvefs.client.fuse.jnr.JnrFuseMount;
 import io.curvefs.client.mount.options.MountOptions;
+import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.text.FileNameCodec;
@@ -111,6 +112,7 @@ public final class WorkerSuccession {
       new JournalOpener(options, fileSystem, point, device -> 0, progress).requireTakeOver(backlog);
     }
     MemoryFile file = receiver.stateFile();
+    FileHandleRecord.requireNoHiddenLoss(file.path());
     if (!supervisor.hasState()) {
       FuseConnection.attach(SupervisorLink.FUSE, receiver.fuseDescriptors().get(0));
       supervisor.share(file);

@@ -379,7 +379,6 @@ record MutationService(
           touchIfCommitted(leadership, outcome.getInode().getLength());
           yield CompletableFuture.completedFuture(
               reply(outcome, leaseInfo)
-                  .setIsPrivate(isPrivate(leadership, outcome))
                   .setLowSpace(isScarce(leadership, outcome))
                   .setForegroundLoad(request.hasRemoveEntries() && group.foreground().isPresent())
                   .build());
@@ -393,24 +392,6 @@ record MutationService(
             CompletableFuture.failedFuture(
                 new IllegalStateException("not an outcome of a mutation: " + outcome.getKind()));
       };
-    }
-
-    /**
-     * Whether an unlink has left a file that only this session can read. An open is recorded before
-     * it reads the inode, so one that is not recorded yet finds no links and fails.
-     */
-    private boolean isPrivate(LeaderState leadership, Outcome outcome) {
-      Inode file = outcome.getInode();
-      return request.hasUnlink()
-          && outcome.getKind() == Outcome.Kind.APPLIED
-          && outcome.hasInode()
-          && file.getNlink() == 0
-          && !file.hasTrashed()
-          && leadership
-              .opens()
-              .isOpenOnlyBy(
-                  new SessionOpenInodeTracker.FileKey(fileSystem, new InodeId(file.getId())),
-                  session);
     }
 
     private CompletableFuture<MutateReply> retryLater() {
@@ -463,12 +444,7 @@ record MutationService(
 
     private SessionOpenInodeTracker.@Nullable FileKey openBeforeOthersSeeIt(
         LeaderState leadership, MutationPlan plan) {
-      SessionOpenInodeTracker.FileKey file =
-          plan.replyValue() == null ? null : openIfRequested(leadership, plan.replyValue());
-      if (file != null) {
-        leadership.opens().markNew(file);
-      }
-      return file;
+      return plan.replyValue() == null ? null : openIfRequested(leadership, plan.replyValue());
     }
 
     /**

@@ -46,14 +46,6 @@ public final class SessionOpenInodeTracker {
   private final Map<FileKey, Map<SessionId, Long>> retained = new HashMap<>();
 
   /**
-   * The open files that were created in this term, and after the last timeout of a session. Any
-   * other file may still be open in a mount that has lost its session, and that can return at any
-   * time.
-   */
-  @GuardedBy("this")
-  private final Set<FileKey> withKnownOpens = new HashSet<>();
-
-  /**
    * Files that cannot be opened, with the number of in-flight changes that require them to stay
    * closed.
    */
@@ -105,13 +97,6 @@ public final class SessionOpenInodeTracker {
     return true;
   }
 
-  /** Records that an open file is about to be created, so that no other mount knows it yet. */
-  public synchronized void markNew(FileKey file) {
-    if (opens.containsKey(file)) {
-      withKnownOpens.add(file);
-    }
-  }
-
   /**
    * Records several opens of a session.
    *
@@ -140,7 +125,6 @@ public final class SessionOpenInodeTracker {
     if (opens.computeIfPresent(file, (f, sessions) -> sessions == 1 ? null : sessions - 1)
         == null) {
       orphanChecks.remove(file);
-      withKnownOpens.remove(file);
     }
   }
 
@@ -182,10 +166,7 @@ public final class SessionOpenInodeTracker {
       unreported.remove(session);
     }
     withFullReport.add(session);
-    Set<FileKey> known = new HashSet<>(held.keySet());
-    known.retainAll(withKnownOpens);
     closeAll(session, upTo);
-    withKnownOpens.addAll(known);
     return open(session, held);
   }
 
@@ -202,14 +183,6 @@ public final class SessionOpenInodeTracker {
   /** Whether the session is known to hold the file open. */
   public synchronized boolean isOpenBy(FileKey file, SessionId session) {
     return bySession.getOrDefault(session, Map.of()).containsKey(file);
-  }
-
-  /** Whether the session holds the file open, and certainly no other mount does. */
-  public synchronized boolean isOpenOnlyBy(FileKey file, SessionId session) {
-    return unreported.isEmpty()
-        && withKnownOpens.contains(file)
-        && opens.getOrDefault(file, 0) == 1
-        && isOpenBy(file, session);
   }
 
   /** Whether everything that the session holds open is known. */
@@ -238,7 +211,6 @@ public final class SessionOpenInodeTracker {
     synchronized (this) {
       files.forEach(
           file -> retained.computeIfAbsent(file, f -> new HashMap<>()).put(session, nowNanos));
-      withKnownOpens.clear();
     }
   }
 
@@ -266,7 +238,6 @@ public final class SessionOpenInodeTracker {
     unreported.remove(session);
     reportsDue.remove(session);
     withFullReport.remove(session);
-    openBy(session).forEach(withKnownOpens::remove);
     closeAll(session, Long.MAX_VALUE);
   }
 

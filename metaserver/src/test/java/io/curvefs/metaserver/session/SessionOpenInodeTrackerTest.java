@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -39,44 +38,6 @@ class SessionOpenInodeTrackerTest {
     opens.unblockOpens(FILE);
     assertThat(opens.open(FILE, ONE, 1)).isTrue();
     assertThat(opens.tryBlockOpens(FILE)).isFalse();
-  }
-
-  @Test
-  void a_file_from_before_a_timeout_never_becomes_private_but_a_later_one_does() {
-    opens.open(FILE, ONE, 1);
-    opens.markNew(FILE);
-    opens.open(FILE, TWO, 1);
-    opens.retain(TWO, file -> false, 0);
-    opens.removeSession(TWO);
-    SessionOpenInodeTracker.FileKey later = new SessionOpenInodeTracker.FileKey(1, new InodeId(8));
-    opens.open(later, ONE, 2);
-    opens.markNew(later);
-
-    assertThat(opens.isOpenOnlyBy(later, ONE)).isTrue();
-    opens.releaseRetained(10, Duration.ofNanos(10));
-    assertThat(opens.isOpenOnlyBy(FILE, ONE)).isFalse();
-  }
-
-  @Test
-  void a_file_from_an_earlier_term_never_becomes_private() {
-    SessionOpenInodeTracker later = new SessionOpenInodeTracker(List.of(ONE));
-    later.report(ONE, Map.of(FILE, 1L), 1);
-
-    assertThat(later.isOpenOnlyBy(FILE, ONE)).isFalse();
-  }
-
-  @Test
-  void a_new_file_stays_private_through_a_report_and_another_hosts_unmount() {
-    opens.open(FILE, ONE, 1);
-    opens.markNew(FILE);
-    opens.open(FILE, TWO, 1);
-    assertThat(opens.isOpenOnlyBy(FILE, ONE)).isFalse();
-    opens.close(FILE, TWO, 1);
-
-    opens.report(ONE, Map.of(FILE, 1L), 1);
-    opens.removeSession(TWO);
-
-    assertThat(opens.isOpenOnlyBy(FILE, ONE)).isTrue();
   }
 
   @Test

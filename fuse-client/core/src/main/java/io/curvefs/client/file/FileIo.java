@@ -144,12 +144,6 @@ public interface FileIo extends FileAttributeView {
    */
   default void markJournaled() throws IOException {}
 
-  /**
-   * Allows the data that is not being stored yet to be forgotten, because nobody can read the file
-   * again. That does not count as a failure. Does not block.
-   */
-  default void discardDirty() {}
-
   /** Returns once all written data is committed and visible to other mounts. */
   void drain() throws IOException;
 

@@ -1,6 +1,8 @@
 package io.curvefs.client.state;
 
 import io.curvefs.id.InodeId;
+import java.io.IOException;
+import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -26,7 +28,7 @@ public record FileHandleRecord(StateRecord record) {
   private static final int BYPASSES_JOURNAL = 7;
   private static final int OPENER = 8;
   private static final int FIRST_WRITER = 9;
-  private static final int IS_PRIVATE = 10;
+  private static final int SKIPPED_FLUSH = 10;
 
   public static FileHandleRecord add(
       MountState state, InodeId inode, long handle, int generation, boolean writable) {
@@ -69,6 +71,21 @@ public record FileHandleRecord(StateRecord record) {
         .filter(FileHandleRecord::isWritable)
         .map(FileHandleRecord::inode)
         .collect(Collectors.toSet());
+  }
+
+  /**
+   * Refuses to take over a removed file that has lost data after release 0.9 skipped its flush at
+   * close. That worker fails the file's reads, whereas this one would return the rest as the whole.
+   */
+  public static void requireNoHiddenLoss(Path state) throws IOException {
+    for (StateRecord saved : MountState.peek(state, RecordKind.FILE_HANDLE)) {
+      if (saved.get(SKIPPED_FLUSH) != 0 && saved.get(HAS_LOST_DATA) != 0) {
+        throw new IOException(
+            ("a removed file (inode %s) has lost data and is still open: end the program that has"
+                    + " it open, which 'lsof +L1' shows, and try again")
+                .formatted(new InodeId(saved.get(INODE))));
+      }
+    }
   }
 
   public InodeId inode() {
@@ -136,15 +153,6 @@ public record FileHandleRecord(StateRecord record) {
 
   public void setFirstWriter(int thread) {
     record.set(FIRST_WRITER, thread);
-  }
-
-  /** Whether the handle is of a file without a name, whose close may not have flushed its data. */
-  public boolean isPrivate() {
-    return record.get(IS_PRIVATE) != 0;
-  }
-
-  public void markPrivate() {
-    record.set(IS_PRIVATE, 1);
   }
 
   public void remove() {

@@ -9,6 +9,7 @@ import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
@@ -110,6 +111,17 @@ public final class MountState {
     return of(new byte[0]);
   }
 
+  /** Returns the records of words that a running worker has of one kind, for reading only. */
+  static List<StateRecord> peek(Path file, RecordKind kind) throws IOException {
+    RecordStore store = storeIn(file);
+    return store.slotsWith(kind.code).mapToObj(slot -> new StateRecord(store, slot, 1)).toList();
+  }
+
+  private static RecordStore storeIn(Path file) throws IOException {
+    int chunks = (int) (Files.size(file) / RecordStore.CHUNK_BYTES);
+    return new RecordStore(chunk -> map(file, chunk), chunks);
+  }
+
   private static MountState of(byte[] image) {
     int size = RecordStore.CHUNK_BYTES;
     return new MountState(
@@ -128,12 +140,7 @@ public final class MountState {
    * @throws IOException if the state has a version that this one cannot read
    */
   public static MountState open(Path file) throws IOException {
-    long bytes;
-    try (FileChannel channel = FileChannel.open(file)) {
-      bytes = channel.size();
-    }
-    RecordStore store =
-        new RecordStore(chunk -> map(file, chunk), (int) (bytes / RecordStore.CHUNK_BYTES));
+    RecordStore store = storeIn(file);
     long version = store.get(0, VERSION_WORD);
     if (version != 0) {
       requireReadable(version);

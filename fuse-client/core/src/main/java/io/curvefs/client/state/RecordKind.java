@@ -34,8 +34,8 @@ public enum RecordKind {
    * An open file: inode, handle, the inode's generation, and 1 or 0 each for whether it is open for
    * writing, has written, and has lost data. Then the length that the kernel may have because of
    * lost data, or 0; 1 if its writes bypass the write-back journal; and the threads that opened it
-   * for writing and that first wrote to it, or 0. Last, 1 if it has written to a file whose close
-   * does not flush.
+   * for writing and that first wrote to it, or 0. The last word is reserved: release 0.9 sets it to
+   * 1 for a removed file whose close did not flush.
    */
   FILE_HANDLE(10),
 

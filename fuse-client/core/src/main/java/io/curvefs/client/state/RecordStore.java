@@ -98,6 +98,11 @@ final class RecordStore {
     return records;
   }
 
+  /** Returns the slots with a tag. It changes nothing, so another process may be using them. */
+  synchronized IntStream slotsWith(long tag) {
+    return IntStream.range(1, chunks.size() * CHUNK_SLOTS).filter(slot -> get(slot, 0) == tag);
+  }
+
   private int next(int slot) {
     return (get(slot, 0) & (BYTES | CONTINUATION)) == 0 ? 0 : (int) get(slot, NEXT);
   }

@@ -90,10 +90,7 @@ public final class EntryOperations {
 
   public void unlink(InodeId parent, ByteString name) throws ErrorCodeException {
     options.requireWritable();
-    InodeId nameless = namespace.mutator().unlink(parent, name);
-    if (nameless != null) {
-      files.markPrivate(nameless);
-    }
+    namespace.mutator().unlink(parent, name);
     privateDirectories.onRemoved();
   }
 

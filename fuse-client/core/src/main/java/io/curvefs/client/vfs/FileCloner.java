@@ -52,7 +52,6 @@ public final class FileCloner {
       throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
     open.throwIfDataDropped();
-    files.requireComplete(original.inode());
     files.pending().awaitRequired(original.inode());
     files.pending().awaitRequired(copy.inode());
     // After a cached open, the kernel may have cut the range at the length of an older version.

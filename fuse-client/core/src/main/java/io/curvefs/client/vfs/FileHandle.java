@@ -157,7 +157,6 @@ final class FileHandle {
         saved.markWritten();
       }
       file.writers.add(this);
-      recordIfPrivate();
     }
     DirtyFileRecord dirty = file.dirty;
     if (dirty != null) {
@@ -175,13 +174,6 @@ final class FileHandle {
     }
   }
 
-  /** Lets the next worker know that a close of this writer may not have flushed. */
-  void recordIfPrivate() {
-    if (file.isPrivate && saved != null) {
-      saved.markPrivate();
-    }
-  }
-
   /** Runs an action while all other writes of this mount to the file are blocked. */
   void runExclusively(IoAction work) throws IOException {
     file.writing.writeLock().lock();
@@ -196,11 +188,6 @@ final class FileHandle {
   void flushOnClose() throws IOException {
     if (isReadOnly()) {
       return; // a reader neither waits for the data of writers nor gets their errors
-    }
-    // A loss after this close fails all reads; see SharedFileState.isIncomplete.
-    if (file.isPrivate && file.unreleased.get() == 1) {
-      throwIfDataDropped();
-      return;
     }
     TierTrace.current().served(ServiceTier.WRITES, 0);
     cached.mappedWrites().onDescriptorClosed();

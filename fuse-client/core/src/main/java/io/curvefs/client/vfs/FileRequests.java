@@ -96,7 +96,6 @@ public final class FileRequests {
           Attributes found = attributesEvenIfRemoved(inode, false);
           staleReads.checkLinked(found, () -> files.find(inode) != null);
           vfs.snapshots().rejectIfDeleted(found);
-          files.requireComplete(inode);
           return found;
         });
   }
@@ -124,7 +123,6 @@ public final class FileRequests {
           }
           Attributes found = attributesEvenIfRemoved(inode, open != null);
           vfs.snapshots().rejectIfDeleted(found);
-          files.requireComplete(inode);
           return found;
         });
   }
@@ -151,14 +149,12 @@ public final class FileRequests {
 
   /** Serves the truncation with which the mount gives the kernel a file's actual length. */
   public Attributes resetLength(InodeId inode) throws ErrorCodeException {
-    files.requireComplete(inode);
     Attributes actual = vfs.attributes().get(inode);
     cache.beforeResetReply(actual);
     return actual;
   }
 
   public Attributes setattr(SetAttributes.Builder set) throws IOException {
-    files.requireComplete(new InodeId(set.getInode())); // the reply would shorten it in the kernel
     vfs.attributes().set(set);
     Attributes after = vfs.attributes().get(new InodeId(set.getInode()));
     if (set.hasLength()) {

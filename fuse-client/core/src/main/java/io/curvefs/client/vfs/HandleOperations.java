@@ -119,7 +119,6 @@ public final class HandleOperations {
     long handle =
         files.add(
             opened, reported, access == OpenMode.READ ? HandleOwner.READER : HandleOwner.WRITER);
-    files.requireNotDiscarded(handle, inode);
     if (access != OpenMode.READ) {
       files.get(handle).setBypassesJournal(bypassesJournal);
       files.get(handle).data.appendAfter(pending.foreignMarks(opened.attributes()));
@@ -222,7 +221,7 @@ public final class HandleOperations {
       return;
     }
     FileHandle open = files.get(handle);
-    if (open.cached.isMappable() && !open.file.isPrivate) {
+    if (open.cached.isMappable()) {
       MappedFileClient mapped = meta.mappedFiles();
       mapped.add(open.data.inode());
       mapped.update(open.data.inode());

@@ -1,7 +1,5 @@
 package io.curvefs.client.vfs;
 
-import com.github.benmanes.caffeine.cache.Cache;
-import com.github.benmanes.caffeine.cache.Caffeine;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.SliceUploader;
@@ -19,7 +17,6 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.concurrent.Stripes;
 import java.io.IOException;
-import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -36,8 +33,6 @@ import org.jspecify.annotations.Nullable;
  * {@link FileIo}. Thread-safe.
  */
 final class OpenFiles {
-  private static final int DISCARDED_MAX = 10_000;
-
   final PageCache pageCache;
   private final NamespaceClient namespace;
   private final MetaClient meta;
@@ -63,9 +58,6 @@ final class OpenFiles {
   private final Map<InodeId, SharedFileState> files = new ConcurrentHashMap<>();
 
   private final Stripes<Object> stripes = new Stripes<>(Object::new);
-
-  /** The latest files whose data {@link #beginRelease} has discarded. */
-  private final Cache<InodeId, Boolean> discarded;
 
   /** Who uses a handle. */
   enum HandleOwner {
@@ -93,13 +85,6 @@ final class OpenFiles {
     this.data = data;
     this.readAheadBytesMax = readAheadBytesMax;
     this.state = meta.state();
-    this.discarded =
-        Caffeine.newBuilder()
-            .maximumSize(DISCARDED_MAX)
-            .expireAfterWrite(Duration.ofMinutes(1)) // a restore can bring the file back
-            .ticker(meta.scheduler()::nanoTime)
-            .executor(Runnable::run)
-            .build();
     this.handles = new HandleTable<>(state);
     FileHandleRecord.inherit(state).forEach(this::inherit);
   }
@@ -120,9 +105,6 @@ final class OpenFiles {
       shared.data.setBypassesJournal(true);
     }
     if (saved.hasLostData()) {
-      if (saved.isPrivate()) {
-        shared.inheritsPrivateLoss = true;
-      }
       losses.incrementAndGet();
     }
     handles.inherit(saved.handle(), newHandle(shared, null, saved.generation(), saved));
@@ -147,7 +129,6 @@ final class OpenFiles {
         files.put(inode, shared);
       }
       shared.handles++;
-      shared.unreleased.incrementAndGet();
       shared.generation = Math.max(shared.generation, generation);
       if (writable && shared.dirty == null) {
         DirtyFileRecord dirty =
@@ -408,13 +389,11 @@ final class OpenFiles {
   void release(long handle) throws IOException {
     FileHandle released = handles.remove(handle);
     if (released.saved != null) {
-      passOnPrivateMarks(released.file);
       released.cached.beforeRelease();
       released.saved.remove();
     }
     InodeId inode = released.data.inode();
     try {
-      beginRelease(released.file);
       if (!released.closeFailed && released.data.isDirty()) {
         if (released.saved != null && !released.saved.isWritable()) {
           released.data.makeDurable();
@@ -452,69 +431,6 @@ final class OpenFiles {
       if (isUnmapped) {
         meta.mappedFiles().update(inode);
       }
-    }
-  }
-
-  /**
-   * A new worker learns from the handles' records that a file is {@linkplain
-   * SharedFileState#isIncomplete incomplete}. Only its writers' records say that it is private, so
-   * the other handles take that over before one is released.
-   */
-  private void passOnPrivateMarks(SharedFileState file) {
-    if ((!file.isPrivate && !file.inheritsPrivateLoss) || file.unreleased.get() == 1) {
-      return;
-    }
-    for (FileHandle other : handles.values()) {
-      if (other.saved != null && other.file.equals(file)) {
-        other.saved.markPrivate();
-        if (file.isIncomplete()) {
-          other.saved.markLostData();
-        }
-      }
-    }
-  }
-
-  /** The last release of a private file discards the data that is not being uploaded yet. */
-  private void beginRelease(SharedFileState file) {
-    synchronized (stripes.of(file.data.inode())) {
-      if (file.unreleased.decrementAndGet() == 0
-          && ((file.isPrivate && file.data.isDirty()) || file.isIncomplete())) {
-        discarded.put(file.data.inode(), true);
-        file.data.discardDirty();
-      }
-    }
-  }
-
-  /** See {@link SharedFileState#isPrivate}. Has no effect unless the file is open. */
-  void markPrivate(InodeId inode) {
-    SharedFileState shared = files.get(inode);
-    if (shared != null) {
-      shared.isPrivate = true;
-      shared.writers.forEach(FileHandle::recordIfPrivate);
-    }
-  }
-
-  /**
-   * Fails, and releases the new handle, if its open has overlapped the last release of a private
-   * file. That is possible through an O_PATH descriptor in /proc.
-   */
-  void requireNotDiscarded(long handle, InodeId inode) throws ErrorCodeException {
-    if (discarded.getIfPresent(inode) == null) {
-      return;
-    }
-    try {
-      release(handle);
-    } catch (IOException e) {
-      // Nobody can read the data that could not be flushed.
-    }
-    throw new ErrorCodeException(ErrorCode.ENOENT);
-  }
-
-  /** Fails with EIO if the file is {@linkplain SharedFileState#isIncomplete incomplete}. */
-  void requireComplete(InodeId inode) throws ErrorCodeException {
-    SharedFileState shared = files.get(inode);
-    if (shared != null && shared.isIncomplete()) {
-      throw FileIo.dataDropped(inode);
     }
   }
 

@@ -115,7 +115,6 @@ public final class ReadOperations {
   Attributes lastKnown(FileHandle open) throws ErrorCodeException {
     Attributes known = open.data.withUncommitted(() -> lastCommitted(open.data.inode()));
     staleReads.check(open.cached, known);
-    files.requireComplete(known.id());
     return known;
   }
 
@@ -168,7 +167,6 @@ public final class ReadOperations {
     PagedBytesRange range;
     try {
       Attributes known = namespace.lastKnown(inode);
-      files.requireComplete(known.id());
       range =
           pending.isPending(known) ? null : open.data.borrow(open.stream, offset, length, known);
       if (range != null) {

@@ -5,7 +5,6 @@ import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.meta.Attributes;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
 import org.jspecify.annotations.Nullable;
@@ -14,18 +13,6 @@ import org.jspecify.annotations.Nullable;
 final class SharedFileState {
   final FileIo data;
   int handles;
-
-  /** The handles whose release has not begun. Changed under the lock of its stripe. */
-  final AtomicInteger unreleased = new AtomicInteger();
-
-  /**
-   * Whether the file has no name, and no other mount can ever read it. Its dirty data then need not
-   * outlive its handles. A new worker forgets this, and uploads the data.
-   */
-  volatile boolean isPrivate;
-
-  /** Whether the file was private in an earlier worker, which has lost dirty data of it. */
-  volatile boolean inheritsPrivateLoss;
 
   /** Handles that have written to the file. */
   final Set<FileHandle> writers = ConcurrentHashMap.newKeySet();
@@ -55,13 +42,5 @@ final class SharedFileState {
     this.programs = programs;
     this.progress = progress;
     this.data = data;
-  }
-
-  /**
-   * Whether a private file has lost dirty data. Its close may have succeeded without a flush, so
-   * only an error keeps its readers from taking the rest for the whole file.
-   */
-  boolean isIncomplete() {
-    return inheritsPrivateLoss || (isPrivate && data.failures() > 0);
   }
 }

@@ -194,7 +194,6 @@ public final class SparseFileOperations {
     if (offset < 0 || offset >= ChunkLayout.FILE_BYTES_MAX) {
       throw new ErrorCodeException(ErrorCode.ENXIO);
     }
-    files.requireComplete(inode);
     pending.awaitRequired(inode);
     return seek(inode, offset, toHole, files.pageCache.mayBeMapped(inode));
   }

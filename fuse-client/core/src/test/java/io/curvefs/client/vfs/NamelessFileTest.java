@@ -1,18 +1,27 @@
 package io.curvefs.client.vfs;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
+import io.curvefs.client.state.FileHandleRecord;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.testing.FaultyLink;
 import io.curvefs.client.testing.LocalMount;
-import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.KeepOpenRequest;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The data of a removed file is discarded only if nobody can ever read it. */
+/** A removed file that is open is stored like any other. */
 @Timeout(120)
 class NamelessFileTest extends OnLocalMount {
   private static final int BYTES = 1 << 20;
@@ -33,57 +42,57 @@ class NamelessFileTest extends OnLocalMount {
     return content.flip();
   }
 
-  private long puts() {
-    return mount.objects.metrics().snapshot().puts();
-  }
+  /** The kernel sends no open for an O_PATH descriptor, through which a program can reopen it. */
+  @Test
+  void a_temporary_file_is_whole_when_it_is_reopened_after_its_last_release() throws IOException {
+    try (FaultyLink link = new FaultyLink(cluster)) {
+      // The file ends once its close is reported.
+      link.healExcept(
+          request -> request instanceof KeepOpenRequest report && report.getClosedCount() > 0);
+      cluster.connectThrough(link.address());
+      unmount();
+      mount();
+      long handle = create();
+      InodeId file = vfs.handles().inodeOf(handle);
+      vfs.entries().unlink(root, name("f"));
 
-  /** Only the full blocks are uploaded, and they are committed, so that they do not leak. */
-  @ParameterizedTest
-  @ValueSource(ints = {0, 2})
-  void a_temporary_file_costs_no_put_at_its_close(int fullBlocks) throws IOException {
-    long handle = create();
-    InodeId file = vfs.handles().inodeOf(handle);
-    vfs.entries().unlink(root, name("f"));
+      writeAndClose(handle, BYTES);
 
-    writeAndClose(handle, (fullBlocks << 22) + BYTES);
-
-    assertThat(puts()).isEqualTo(fullBlocks);
-    assertThat(mount.requests("COMMIT")).isEqualTo(Math.min(1, fullBlocks));
-    assertThat(vfs.state().hasLostData()).isFalse();
-    assertThat(mount.buffer.bytesUsed()).isZero();
-    assertThat(refusal(() -> vfs.handles().open(file, OpenMode.READ))).isEqualTo(ErrorCode.ENOENT);
+      assertThat(read(vfs, file, 0, BYTES)).isEqualTo(random(1, BYTES));
+      link.heal();
+      unmount();
+    } finally {
+      cluster.connectThrough(null);
+      mount();
+    }
   }
 
   @Test
-  void a_duplicate_descriptor_and_another_handle_still_read_the_data() throws IOException {
-    long first = create();
-    vfs.entries().unlink(root, name("f"));
-    vfs.writes().write(first, 0, random(1, BYTES));
-
-    vfs.writes().flushOnClose(first);
-
-    assertThat(content(vfs, first)).isEqualTo(random(1, BYTES));
-    assertThat(puts()).isZero();
-
-    long second = vfs.handles().open(vfs.handles().inodeOf(first), OpenMode.READ).handle();
-    vfs.writes().flushOnClose(first);
-    vfs.handles().release(first);
-
-    assertThat(puts()).isOne();
-    assertThat(content(vfs, second)).isEqualTo(random(1, BYTES));
-    vfs.handles().release(second);
-  }
-
-  @Test
-  void fsync_still_uploads() throws IOException {
+  void the_close_of_a_duplicate_descriptor_commits_a_temporary_file() throws IOException {
     long handle = create();
     vfs.entries().unlink(root, name("f"));
     vfs.writes().write(handle, 0, random(1, BYTES));
 
-    vfs.writes().flush(handle);
+    vfs.writes().flushOnClose(handle);
 
-    assertThat(puts()).isOne();
+    assertThat(mount.namespace.freshAttributes(vfs.handles().inodeOf(handle)).length())
+        .isEqualTo(BYTES);
     vfs.handles().release(handle);
+  }
+
+  /** Only a handle with both marks stops an upgrade: release 0.9 flushes the others before it. */
+  @ParameterizedTest
+  @CsvSource({"0, 0, false", "1, 0, false", "0, 1, false", "1, 1, true"})
+  void an_upgrade_is_refused_if_it_would_hide_a_loss(
+      long hasLostData, long skippedFlush, boolean isRefused, @TempDir Path directory)
+      throws IOException {
+    Path file = Files.createFile(directory.resolve("state"));
+    MountState state = MountState.open(file);
+    state.add(RecordKind.FILE_HANDLE, 7, 1, 0, 1, 1, hasLostData, 0, 0, 0, 0, skippedFlush);
+
+    Throwable failure = catchThrowable(() -> FileHandleRecord.requireNoHiddenLoss(file));
+
+    assertThat(failure instanceof IOException).isEqualTo(isRefused);
   }
 
   @Test
@@ -135,7 +144,6 @@ class NamelessFileTest extends OnLocalMount {
 
     writeAndClose(handle, BYTES);
 
-    assertThat(puts()).isOne();
     assertThat(mount.namespace.freshAttributes(file).length()).isEqualTo(BYTES);
   }
 }

@@ -284,11 +284,6 @@ public final class ObjectBackedFileIo implements FileIo {
   }
 
   @Override
-  public void discardDirty() {
-    written.discardDirty();
-  }
-
-  @Override
   public void drain() throws IOException {
     writer.drain();
   }

@@ -542,14 +542,6 @@ public final class UncommittedFileWrites {
     }
   }
 
-  /** See {@link FileIo#discardDirty}. Sealed blocks stay, because their objects would leak. */
-  void discardDirty() {
-    synchronized (lock) {
-      overlay.discardDirty();
-      onBlocksRemoved();
-    }
-  }
-
   /** Discards all data, and returns the blocks that were pending. */
   @CanIgnoreReturnValue
   public List<PendingBlock> fileDeleted() {

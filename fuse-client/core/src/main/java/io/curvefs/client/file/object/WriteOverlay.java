@@ -239,13 +239,6 @@ public final class WriteOverlay {
     publish(Math.max(pending.end(), active.end()));
   }
 
-  void discardDirty() {
-    assert Thread.holdsLock(lock);
-    active.release(store.buffer());
-    attributes.clear();
-    publish(pending.end());
-  }
-
   void dropUndurable() {
     assert Thread.holdsLock(lock);
     pending.remove(pending.writeThroughSuffix(), BlockState.DROPPED, store.buffer());

@@ -1,7 +1,6 @@
 package io.curvefs.client.meta.namespace;
 
 import com.github.benmanes.caffeine.cache.Cache;
-import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchNamespace;
@@ -198,8 +197,7 @@ public final class NamespaceMutator implements BatchNamespace {
     }
   }
 
-  @CanIgnoreReturnValue
-  public @Nullable InodeId unlink(InodeId parent, ByteString name) throws ErrorCodeException {
+  public void unlink(InodeId parent, ByteString name) throws ErrorCodeException {
     LookupResult known = names.find(parent, name);
     Unlink.Builder unlink = Unlink.newBuilder().setParent(parent.value()).setName(name);
     MutateRequest.Builder request = mutation().setUnlink(unlink);
@@ -211,7 +209,6 @@ public final class NamespaceMutator implements BatchNamespace {
     if (changed.reply().hasInode()) {
       inodeCache.putMutated(changed.reply().getInode(), changed);
     }
-    return changed.reply().getIsPrivate() ? new InodeId(changed.reply().getInode().getId()) : null;
   }
 
   public void removeDirectory(InodeId parent, ByteString name) throws ErrorCodeException {
