@@ -4,6 +4,7 @@ import static java.util.stream.Collectors.joining;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.queue.AbandonableCallRunner;
+import io.curvefs.runtime.time.PoolSize;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.time.Duration;
@@ -48,7 +49,7 @@ final class MemcachedServerPool implements AutoCloseable {
     this.options = options;
     this.background =
         new ScheduledThreadPoolExecutor(
-            THREADS, work -> AbandonableCallRunner.daemon("curvefs-memcached", work));
+            PoolSize.of(THREADS), work -> AbandonableCallRunner.daemon("curvefs-memcached", work));
     background.setRemoveOnCancelPolicy(true);
   }
 

@@ -33,10 +33,7 @@ final class MemcachedWriteThrough implements AutoCloseable {
   }
 
   synchronized void setThreadsMax(int wanted) {
-    int count = Math.max(THREADS_MIN, wanted);
-    threads.setMaximumPoolSize(Math.max(count, threads.getCorePoolSize()));
-    threads.setCorePoolSize(count);
-    threads.setMaximumPoolSize(count);
+    AbandonableCallRunner.resize(threads, Math.max(THREADS_MIN, wanted));
   }
 
   /** Never blocks. The future completes normally once the block is stored or given up. */

@@ -1,5 +1,6 @@
 package io.curvefs.cache.queue;
 
+import io.curvefs.runtime.time.PoolSize;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.time.Duration;
@@ -44,14 +45,22 @@ public final class AbandonableCallRunner {
       String name, int threadsMax, BlockingQueue<Runnable> queue) {
     ThreadPoolExecutor threads =
         new ThreadPoolExecutor(
-            threadsMax,
-            threadsMax,
+            PoolSize.of(threadsMax),
+            PoolSize.of(threadsMax),
             IDLE_SECONDS_MAX,
             TimeUnit.SECONDS,
             queue,
             work -> daemon(name, work));
     threads.allowCoreThreadTimeOut(true);
     return threads;
+  }
+
+  /** Changes the size of a {@link #pool}. Surplus threads exit after their current task. */
+  public static void resize(ThreadPoolExecutor pool, int threadsMax) {
+    int size = PoolSize.of(threadsMax);
+    pool.setMaximumPoolSize(Math.max(size, pool.getCorePoolSize()));
+    pool.setCorePoolSize(size);
+    pool.setMaximumPoolSize(size);
   }
 
   /** Starts the work on a new thread with the given name. */

@@ -277,9 +277,7 @@ public final class TierWriteQueue implements AutoCloseable {
 
   /** Changes the maximum number of threads. Surplus threads exit after their current task. */
   public synchronized void setThreadsMax(int threadsMax) {
-    threads.setMaximumPoolSize(Math.max(threadsMax, threads.getCorePoolSize()));
-    threads.setCorePoolSize(threadsMax);
-    threads.setMaximumPoolSize(threadsMax);
+    AbandonableCallRunner.resize(threads, threadsMax);
   }
 
   /** Returns whether no task is queued or running. */

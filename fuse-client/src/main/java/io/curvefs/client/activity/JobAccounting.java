@@ -4,6 +4,7 @@ import io.curvefs.client.activity.CallerThread.Assignment;
 import io.curvefs.client.control.activity.JobKey;
 import io.curvefs.runtime.metrics.ServiceTier;
 import io.curvefs.runtime.metrics.TierTrace;
+import io.curvefs.runtime.time.PoolSize;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collection;
@@ -50,8 +51,8 @@ public final class JobAccounting {
   /** A lookup can wait for the kernel, which can wait for the request, so it needs a timeout. */
   private final ThreadPoolExecutor lookups =
       new ThreadPoolExecutor(
-          LOOKUP_THREADS,
-          LOOKUP_THREADS,
+          PoolSize.of(LOOKUP_THREADS),
+          PoolSize.of(LOOKUP_THREADS),
           1,
           TimeUnit.MINUTES,
           new LinkedBlockingQueue<>(THREADS_MAX),

@@ -20,6 +20,7 @@ import io.curvefs.proto.AuthStage;
 import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RaftPeerAuthenticator;
+import io.curvefs.runtime.time.PoolSize;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.net.InetSocketAddress;
@@ -144,7 +145,8 @@ public final class JRaftHost implements RaftHost {
   /** Runs the continuations of read barriers. */
   private final ExecutorService readCallbackExecutor =
       Executors.newFixedThreadPool(
-          Runtime.getRuntime().availableProcessors(), new DefaultThreadFactory("raft-read", true));
+          PoolSize.of(Runtime.getRuntime().availableProcessors()),
+          new DefaultThreadFactory("raft-read", true));
 
   /**
    * Compacts one store at a time. Its thread ends when idle, and closing a store ends its tasks.

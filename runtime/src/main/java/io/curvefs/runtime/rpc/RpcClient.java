@@ -2,6 +2,7 @@ package io.curvefs.runtime.rpc;
 
 import com.google.protobuf.MessageLite;
 import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.runtime.time.PoolSize;
 import io.curvefs.runtime.time.Scheduler;
 import io.netty.bootstrap.Bootstrap;
 import io.netty.channel.ChannelFactory;
@@ -49,7 +50,8 @@ public final class RpcClient implements RpcTransport {
   RpcClient(int ioThreads, ClientCredentials credentials, Duration idleTimeout) {
     this.credentials = credentials;
     this.idleTimeout = idleTimeout;
-    threads = new NioEventLoopGroup(ioThreads, new DefaultThreadFactory("rpc-client", true));
+    threads =
+        new NioEventLoopGroup(PoolSize.of(ioThreads), new DefaultThreadFactory("rpc-client", true));
     bootstrap =
         new Bootstrap()
             .group(threads)

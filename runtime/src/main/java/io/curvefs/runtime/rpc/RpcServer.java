@@ -4,6 +4,7 @@ import com.google.protobuf.MessageLite;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.ErrorReply;
 import io.curvefs.runtime.rpc.ConnectionAcceptor.ConnectionHandler;
+import io.curvefs.runtime.time.PoolSize;
 import io.netty.bootstrap.ServerBootstrap;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelHandlerContext;
@@ -87,7 +88,7 @@ public final class RpcServer implements RpcListener {
     NioEventLoopGroup acceptor =
         new NioEventLoopGroup(1, new DefaultThreadFactory("rpc-accept", true));
     NioEventLoopGroup workers =
-        new NioEventLoopGroup(threads, new DefaultThreadFactory("rpc-server", true));
+        new NioEventLoopGroup(PoolSize.of(threads), new DefaultThreadFactory("rpc-server", true));
     Map<EventExecutor, RequestQueue> queues = new ConcurrentHashMap<>();
     ServerBootstrap bootstrap =
         new ServerBootstrap()

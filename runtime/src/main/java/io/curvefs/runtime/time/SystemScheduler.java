@@ -68,14 +68,15 @@ final class SystemScheduler implements Scheduler {
 
   @Override
   public ScheduledExecutorService newScheduledPool(String name, int threads) {
-    return Executors.newScheduledThreadPool(threads, new DefaultThreadFactory(name, true));
+    return Executors.newScheduledThreadPool(
+        PoolSize.of(threads), new DefaultThreadFactory(name, true));
   }
 
   @Override
   public ExecutorService newPool(String name, int threads, int queueMax) {
     return new ThreadPoolExecutor(
-        threads,
-        threads,
+        PoolSize.of(threads),
+        PoolSize.of(threads),
         0,
         TimeUnit.SECONDS,
         new ArrayBlockingQueue<>(queueMax),
@@ -94,7 +95,7 @@ final class SystemScheduler implements Scheduler {
 
   @Override
   public ExecutorService newElasticPool(String name, int threadsMax) {
-    return EagerThreadPool.of(name, threadsMax);
+    return EagerThreadPool.of(name, PoolSize.of(threadsMax));
   }
 
   @Override

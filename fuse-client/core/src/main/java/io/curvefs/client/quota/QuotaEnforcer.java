@@ -18,6 +18,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.Quota;
 import io.curvefs.proto.QuotaUse;
+import io.curvefs.runtime.time.PoolSize;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -102,8 +103,8 @@ public final class QuotaEnforcer {
   private static Executor refreshThreads() {
     ThreadPoolExecutor pool =
         new ThreadPoolExecutor(
-            REFRESH_THREADS,
-            REFRESH_THREADS,
+            PoolSize.of(REFRESH_THREADS),
+            PoolSize.of(REFRESH_THREADS),
             2,
             TimeUnit.SECONDS,
             new LinkedBlockingQueue<>(),

@@ -390,6 +390,58 @@ class InlineCommitTest {
     assertThat(read(mount(false).vfs, file, 0, 140)).isEqualTo(log);
   }
 
+  /** A dump drains the lines, and then refers to their objects. */
+  @ParameterizedTest
+  @ValueSource(ints = {0, 5})
+  void only_the_lines_that_are_not_uploaded_yet_are_merged_by_age(int laterLines) throws Exception {
+    leaderUploads.countDown();
+    LocalMount writer = mount(false);
+    InodeId file = create(writer);
+    ByteBuffer log = random(1, 100 + 10 * laterLines);
+    appendLines(writer, file, log, 0, 100);
+    writer.namespace.batches().drains(List.of(file)).get(0).await();
+    appendLines(writer, file, log, 100, log.limit());
+
+    writer.data.mergeLogsOlderThan(Duration.ZERO);
+
+    awaitThat("the merge", () -> writer.data.mergesRunning() == 0);
+    assertThat(extents(writer, file)).isEqualTo(10 + Math.min(1, laterLines));
+    assertThat(read(mount(false).vfs, file, 0, log.limit())).isEqualTo(log);
+  }
+
+  @Test
+  void a_merge_by_age_is_given_up_if_its_lines_are_uploaded_meanwhile() throws Exception {
+    LocalMount writer = mount(false);
+    InodeId file = create(writer);
+    appendLines(writer, file, random(1, 100), 0, 100);
+    CountDownLatch merging = new CountDownLatch(1);
+    CountDownLatch drained = new CountDownLatch(1);
+    leaderUploads.countDown();
+    s3.beforeRequest(
+        request -> {
+          if (request.isWrite() && !request.accessKey().equals("leader")) {
+            merging.countDown();
+            drained.await();
+          }
+        });
+    writer.data.mergeLogsOlderThan(Duration.ZERO);
+    merging.await();
+
+    writer.namespace.batches().drains(List.of(file)).get(0).await();
+    drained.countDown();
+
+    awaitThat("the merge", () -> writer.data.mergesRunning() == 0);
+    assertThat(extents(writer, file)).isEqualTo(10);
+    assertThat(dataObjects()).hasSize(10);
+  }
+
+  private static void appendLines(LocalMount mount, InodeId file, ByteBuffer log, int from, int to)
+      throws IOException {
+    for (int at = from; at < to; at += 10) {
+      write(mount, file, log.slice(at, 10), at);
+    }
+  }
+
   @Test
   void appends_do_not_wait_for_a_merge_that_needs_the_store() throws Exception {
     LocalMount writer = mount(false);

@@ -50,6 +50,7 @@ public final class SimulatedReader {
             null,
             null,
             null,
+            null,
             null);
     this.clock = clock;
     this.mount = new MountReadAhead(cache, clock::nanoTime);

@@ -46,10 +46,12 @@ public final class ObjectFileIoProvider implements FileIoProvider {
    */
   private static final Duration FINAL_MARKS_TIMEOUT = Duration.ofSeconds(5);
 
+  private static final int FLUSH_THREADS_MAX = 128;
   private static final int COMMIT_THREADS_MAX = 128;
   private static final int MERGE_READ_THREADS_MAX = 128;
 
   private final ObjectIoContext store;
+  private final ExecutorService flushes;
   private final ExecutorService background;
 
   /** Stores whole files in the disk cache, which may be slow or hang. */
@@ -85,6 +87,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
     ObjectStore objects = bucket.objects();
     buffer.followUploadWindow(objects::uploadWindowBytes);
     Scheduler scheduler = meta.scheduler();
+    this.flushes = scheduler.newElasticPool("data-flush", FLUSH_THREADS_MAX);
     this.background = scheduler.newElasticPool("data-commit", COMMIT_THREADS_MAX);
     this.mergeReads = scheduler.newElasticPool("slice-copy", MERGE_READ_THREADS_MAX);
     this.wholeFileExecutor = scheduler.newElasticPool("data-keep", 1);
@@ -100,6 +103,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
             meta.fileSystem().getUuid(),
             clock,
             scheduler,
+            flushes,
             background,
             new WholeFileCacher(cache::cacheWholeFile, wholeFileExecutor),
             new TailMerger(bucket, scheduler, mergeReads),
@@ -176,6 +180,11 @@ public final class ObjectFileIoProvider implements FileIoProvider {
     store.tails().mergeLogs(store, age);
   }
 
+  /** Returns the number of merges that run in the background. */
+  public int mergesRunning() {
+    return store.tails().running();
+  }
+
   @Override
   public Map<InodeId, String> flushAll() {
     return files.flushAll(store.scheduler(), FileIo::makeDurable);
@@ -243,6 +252,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
     sinks.close();
     timer.shutdownNow();
     store.tails().awaitIdle();
+    flushes.shutdownNow();
     background.shutdownNow();
     // Not shutdownNow, because a merge would wait for the reads that were discarded.
     mergeReads.shutdown();

@@ -135,7 +135,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
   /** Uploads and commits data that has been dirty for too long or is due for a retry. */
   void flushOlderThan(Duration age) {
     if (state.tryBeginBackgroundFlush(age)) {
-      store.background().execute(this::flushOld);
+      store.flushes().execute(this::flushOld);
     } else if (state.overlay().hasAppended() && !state.isLate()) {
       CommitOrder.Ticket ticket = state.tryBeginEmptyCommit();
       if (ticket != null) {

@@ -17,7 +17,8 @@ import java.util.concurrent.Executor;
 /**
  * The dependencies shared by all open object-backed files of a mount.
  *
- * @param background runs commits that no caller waits for
+ * @param flushes runs flushes that no caller waits for, which may wait for {@code background}
+ * @param background runs commits that no caller waits for. Its tasks never wait for a commit
  */
 public record ObjectIoContext(
     NamespaceClient namespace,
@@ -29,6 +30,7 @@ public record ObjectIoContext(
     String fileSystemUuid,
     WallClock clock,
     Scheduler scheduler,
+    Executor flushes,
     Executor background,
     WholeFileCacher wholeFiles,
     TailMerger tails,

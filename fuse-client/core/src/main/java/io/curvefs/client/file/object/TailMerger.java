@@ -35,7 +35,6 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -54,7 +53,8 @@ import org.slf4j.LoggerFactory;
  * metaserver.
  *
  * <p>The inline blocks of {@link AppendedLogs} are also merged by age, so that a log costs one PUT
- * for each {@link InlineBlocks#MERGE_DELAY} instead of one for each line.
+ * for each {@link InlineBlocks#MERGE_DELAY} instead of one for each line. Lines that are already
+ * uploaded are not: that would save no PUT, and a dump may refer to their objects.
  */
 public final class TailMerger {
   private static final Logger log = LoggerFactory.getLogger(TailMerger.class);
@@ -133,6 +133,10 @@ public final class TailMerger {
     }
   }
 
+  int running() {
+    return background.size();
+  }
+
   AppendedLogs logs() {
     return logs;
   }
@@ -179,7 +183,7 @@ public final class TailMerger {
       }
       ReplaceExtents.Builder replace = replacement(inode, index, before, plan);
       if (!inline) {
-        rewrite(store, plan, replace);
+        rewrite(store, plan, replace, () -> {});
       } else if (!tryRewriteInline(store, plan, replace)) {
         runInBackground(store, inode, () -> merge(store, inode, chunks, index, false));
       }
@@ -207,24 +211,30 @@ public final class TailMerger {
     }
   }
 
-  /** Uploads the small extents at the end of a log as one object. */
+  /** Uploads the inline blocks at the end of a log as one object. */
   private void mergeTail(ObjectIoContext store, AppendedLogs.Tail tail) {
     int index = ChunkLayout.chunkIndex(tail.from());
     try {
       tail.chunks().invalidate(index);
       List<Extent> before = tail.chunks().extents(index);
-      Map<Boolean, List<Extent>> isInTail =
-          VisibleExtents.of(before).flattened().stream()
-              .collect(
-                  Collectors.partitioningBy(
-                      piece ->
-                          InlineBlockDrain.mayBeInline(piece)
-                              && piece.getChunkOffset() >= ChunkLayout.chunkOffset(tail.from())));
-      List<Extent> kept = isInTail.getOrDefault(false, List.of());
-      List<Extent> copied = isInTail.getOrDefault(true, List.of());
+      List<Extent> kept = new ArrayList<>();
+      List<Extent> copied = new ArrayList<>();
+      for (Extent piece : VisibleExtents.of(before).flattened()) {
+        boolean isInTail = piece.getChunkOffset() >= ChunkLayout.chunkOffset(tail.from());
+        (isInTail && isInline(store, tail.inode(), piece) ? copied : kept).add(piece);
+      }
       if (copied.size() > 1 && before.stream().noneMatch(Extent::hasImported)) {
         ExtentMergePlan plan = new ExtentMergePlan(kept, copied, kept.size() + 1);
-        rewrite(store, plan, replacement(tail.inode(), index, before, plan));
+        rewrite(
+            store,
+            plan,
+            replacement(tail.inode(), index, before, plan),
+            () -> {
+              // A drain that has ended during the upload has included the oldest block.
+              if (!isInline(store, tail.inode(), copied.get(0))) {
+                throw new ErrorCodeException(ErrorCode.CHANGED);
+              }
+            });
         tail.chunks().invalidate(index);
       }
     } catch (IOException e) {
@@ -232,6 +242,13 @@ public final class TailMerger {
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
+  }
+
+  private static boolean isInline(ObjectIoContext store, InodeId inode, Extent piece)
+      throws ErrorCodeException {
+    Duration timeout = store.namespace().options().operationMax();
+    return InlineBlockDrain.mayBeInline(piece)
+        && store.meta().reads().inlineBlock(inode, piece.getSlice(), timeout) != null;
   }
 
   /** Skips the merge if the file has one running, or the mount has too many. */
@@ -339,7 +356,16 @@ public final class TailMerger {
     return merged.flip();
   }
 
-  private void rewrite(ObjectIoContext store, ExtentMergePlan plan, ReplaceExtents.Builder replace)
+  /**
+   * Uploads the merged data, and replaces the extents.
+   *
+   * @param afterUpload gives up the merge by failing with CHANGED
+   */
+  private void rewrite(
+      ObjectIoContext store,
+      ExtentMergePlan plan,
+      ReplaceExtents.Builder replace,
+      SliceCopier.WriteGuard afterUpload)
       throws IOException, InterruptedException {
     SessionId session = store.meta().session();
     SliceId slice = store.sliceIds().next();
@@ -363,6 +389,7 @@ public final class TailMerger {
     }
     List<Extent> placed = SliceCopier.remap(plan.copied(), slice);
     try {
+      afterUpload.require();
       store.namespace().content().compact(replace.addAllAfter(placed), session);
       keys(store, plan.copied()).forEach(bucket.written()::remove);
     } catch (ErrorCodeException e) {

@@ -7,6 +7,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileType;
+import io.curvefs.runtime.time.PoolSize;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.util.List;
 import java.util.concurrent.ArrayBlockingQueue;
@@ -43,8 +44,8 @@ public final class SiblingReadAhead implements AutoCloseable {
     this.fetch = fetch;
     this.threads =
         new ThreadPoolExecutor(
-            THREADS,
-            THREADS,
+            PoolSize.of(THREADS),
+            PoolSize.of(THREADS),
             10,
             TimeUnit.SECONDS,
             new ArrayBlockingQueue<>(WAITING_MAX),

@@ -113,6 +113,7 @@ class SharedCacheCopierTest {
                 null,
                 null,
                 null,
+                null,
                 null));
   }
 

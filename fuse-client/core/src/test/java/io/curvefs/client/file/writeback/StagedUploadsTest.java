@@ -160,6 +160,7 @@ class StagedUploadsTest {
             CLOCK,
             Scheduler.SYSTEM,
             background::add,
+            background::add,
             null,
             new TailMerger(null, Scheduler.SYSTEM, Runnable::run),
             null);
