@@ -29,6 +29,7 @@ nav:
   - Overview: README.md
   - Getting started:
       - Training guide: docs/using/training.md
+      - Questions and answers: docs/questions.md
       - Concepts: docs/concepts.md
       - Comparison with other systems: docs/comparison.md
   - Guarantees:
@@ -51,7 +52,8 @@ nav:
       - Backups and dumps: docs/operating/backup.md
       - Recovery: docs/operating/recover.md
   - Setting up a cluster:
-      - Installing and sizing: docs/operating/install.md
+      - A cluster for training: docs/operating/recipe.md
+      - Installing: docs/operating/install.md
       - Kubernetes: docs/operating/kubernetes.md
       - Tokens and keys: docs/operating/access.md
       - Security: SECURITY.md
@@ -78,11 +80,14 @@ nav:
       - Mount options: docs/reference/mount-options.md
       - Arguments: docs/reference/arguments.md
       - Limits and special cases: docs/reference/limits.md
+      - Sizing: docs/reference/sizing.md
+      - Tuning: docs/reference/tuning.md
       - Metrics: docs/reference/metrics.md
       - JSON output: docs/reference/json.md
       - Logs: docs/reference/logs.md
       - Formats: docs/reference/formats.md
       - Benchmarks: docs/reference/benchmarks.md
+      - The warmup attribute: docs/reference/warmup-attribute.md
   - Development:
       - Contributing: CONTRIBUTING.md
       - Architecture: docs/internals/architecture.md

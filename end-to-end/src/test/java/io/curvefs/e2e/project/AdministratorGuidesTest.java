@@ -43,9 +43,17 @@ class AdministratorGuidesTest {
   }
 
   @Test
+  void the_recipe_gives_a_user_write_back_the_shared_cache_and_an_import_source() {
+    assertThat(recipe().run().get(PAGES + "recipe.md"))
+        .contains("imported 1 files", "write-back is enabled", "Healthy", "3 of 3 up")
+        .containsPattern("memcached +1 files")
+        .containsPattern("memcached shared +2 of 2 servers");
+  }
+
+  @Test
   void every_block_is_run_or_listed() {
     assertThat(kubernetes().blocks()).as("blocks without a listed test").isEmpty();
-    assertThat(List.of(operation(), migration(), recovery(), kubernetes()))
+    assertThat(List.of(operation(), migration(), recovery(), recipe(), kubernetes()))
         .flatMap(GuideRun::pages)
         .containsAll(Manual.pages(PAGES));
   }
@@ -129,6 +137,17 @@ class AdministratorGuidesTest {
         .before("--backup-interval off", start + "; " + findTheFile);
   }
 
+  /** A stand-in for systemctl starts the services from the configuration files of the page. */
+  private static GuideRun recipe() {
+    return new GuideRun()
+        .setUp("operating/store")
+        .page(PAGES + "recipe.md")
+        .runElsewhere(block("recipe.md", "./curvefs_"), TRIAL, "apt-get install -y ./curvefs_")
+        .untested(block("recipe.md", "install -y memcached"))
+        .then("seq 100000 | cmp - /mnt/train/alice/imagenet/a.jpg")
+        .then("sudo find /ssd/curvefs/writeback -type f | grep .");
+  }
+
   private static GuideRun install(GuideRun run) {
     return run.page(PAGES + "install.md")
         .runElsewhere(block("install.md", "apt-get"), TRIAL, "apt-get install -y ./curvefs_")
@@ -145,6 +164,8 @@ class AdministratorGuidesTest {
         .untested(block(page, "secret generic curvefs-token"))
         .runElsewhere(block(page, "secret generic bucket-keys"), KUBERNETES, "helm install --wait")
         .untested(block(page, "dynamic.yaml"))
+        .runElsewhere(block(page, "warm-training"), KUBERNETES, "warmup-init-container.yaml")
+        .runElsewhere(block(page, "warmup-job.yaml"), KUBERNETES, "warmup-job.yaml")
         .untested(block(page, "snapshot.yaml"))
         .runElsewhere(block(page, "rollout status"), KUBERNETES, "helm upgrade")
         .untested(block(page, "rollout restart daemonset"))

@@ -54,6 +54,7 @@ class UserGuidesTest {
             .page("docs/using/doctor.md")
             .then("grep -q '<svg' report.html")
             .page("docs/using/caching.md")
+            .page("docs/reference/warmup-attribute.md")
             .page("docs/using/snapshots.md")
             .before("rm -r", AWAIT_TRASH)
             .then("test -e /mnt/train/images/class-01/image-0004.ppm")
