@@ -5,6 +5,7 @@ import static io.curvefs.localcluster.LocalClusterArguments.line;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Daemon;
 import io.curvefs.e2e.fixture.SharedCluster;
@@ -12,20 +13,28 @@ import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.objectstore.embedded.EmbeddedS3Options;
 import io.curvefs.objectstore.embedded.EmbeddedS3Server;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
-/** Opens the sample that {@code make-sample} stored with each release, and compares every file. */
+/**
+ * Opens the sample that {@code make-sample} stored with each release, and those of {@code
+ * make-cluster-sample}, and compares every file.
+ */
 @Tag("extended")
 class StoredDataCompatibilityTest {
   private static final Path SAMPLES = Checkout.HOME.resolve("end-to-end/src/test/resources/stored");
@@ -49,10 +58,13 @@ class StoredDataCompatibilityTest {
       List.of(
           FIRST_RELEASE, "42136e6f", "01bde676", "494074ab", "0e2e0457", "acc89400", "7fa650b2");
 
+  private static final String LAST_WITHOUT_FORMAT_12 = "43db9f055";
+
   // The stored metadata refers to this directory and these ports.
   private static final Path ROOT = Path.of("/var/tmp/curvefs-sample");
   private static final int S3_PORT = 26900;
   private static final int META_PORT = 26700;
+  private static final List<Integer> CLUSTER_PORTS = List.of(META_PORT, 26702, 26704);
   private static final String META = LocalClusterArguments.address(META_PORT);
 
   @TempDir Path work;
@@ -80,17 +92,7 @@ class StoredDataCompatibilityTest {
   @ParameterizedTest
   @MethodSource("releases")
   void everything_that_a_release_stored_is_readable(String release) throws IOException {
-    Path sample = SAMPLES.resolve(release + ".tar.gz");
-    assertThat(sample).as("every release needs a sample: create it with make-sample").exists();
-    hasTokens = !release.equals(FIRST_RELEASE);
-    Shell.run("rm", "-rf", ROOT).ok(); // left by a run that was killed
-    Shell.run("tar", "-C", ROOT.getParent(), "--xattrs", "-xzf", sample).ok();
-    assertThat(ROOT.resolve("commit")).content().startsWith(release);
-    EmbeddedS3Server s3 =
-        EmbeddedS3Server.start(
-            EmbeddedS3Options.in(ROOT.resolve("s3"), "sample")
-                .listeningOn("127.0.0.1", S3_PORT)
-                .withKeys("sample", "sample-secret"));
+    EmbeddedS3Server s3 = unpack(release, release + ".tar.gz");
     try (s3) {
       Daemon metaserver =
           Daemon.start(
@@ -114,7 +116,10 @@ class StoredDataCompatibilityTest {
         }
         if (!WITHOUT_FORMAT_10.contains(release)) {
           checkUploadedJournalAndOverwrittenContent();
-          checkFormatHoldAndS3Client(WITHOUT_FORMAT_11.contains(release) ? 10 : 11);
+          checkFormatHoldAndS3Client(
+              WITHOUT_FORMAT_11.contains(release)
+                  ? 10
+                  : release.equals(LAST_WITHOUT_FORMAT_12) ? 11 : 12);
         }
         if (!WITHOUT_FORMAT_11.contains(release)) {
           checkWriteIntentsAndHeldSpace();
@@ -129,6 +134,73 @@ class StoredDataCompatibilityTest {
     } finally {
       Shell.run("rm", "-rf", ROOT).ok();
     }
+  }
+
+  /**
+   * Server 3 lacks the later entries of every group. In 0.9's sample, it has also missed a split.
+   */
+  @ParameterizedTest
+  @ValueSource(strings = {"01bde676", "e171f4534"})
+  void a_server_that_lagged_under_a_release_catches_up_and_serves_every_file(String release)
+      throws IOException {
+    EmbeddedS3Server s3 = unpack(release, release + "-cluster.tar.gz");
+    List<String> groups =
+        LocalFiles.list(ROOT.resolve("meta1/groups")).stream()
+            .map(directory -> directory.getFileName().toString())
+            .filter(name -> name.matches("\\d+"))
+            .toList();
+    List<CompletableFuture<Daemon>> servers = Stream.of(1, 2, 3).map(this::startMember).toList();
+    try (s3) {
+      servers.forEach(CompletableFuture::join);
+      awaitHealthy();
+      for (int leader : List.of(1, 3)) {
+        groups.forEach(group -> asAdmin("balance", "lead", group, "--on", "" + leader));
+        curvefs("umount", mountAndCompare("train")).ok();
+      }
+      asAdmin("cluster", "check");
+      assertThat(Shell.bash(ROOT, "find meta? -name 'damaged*'")).as("repaired replicas").isBlank();
+      asAdmin("fsck", "train");
+    } finally {
+      Shell.run("umount", "-l", work.resolve("train"));
+      servers.forEach(server -> server.thenAccept(Daemon::kill).exceptionally(e -> null).join());
+      Shell.run("rm", "-rf", ROOT).ok();
+    }
+  }
+
+  /** Starts a server in the background, because it may wait for the others. */
+  private CompletableFuture<Daemon> startMember(int id) {
+    List<String> arguments =
+        line(
+            LocalClusterArguments.metaserver(
+                id, CLUSTER_PORTS.get(id - 1), ROOT.resolve("meta" + id)),
+            LocalClusterArguments.peers(CLUSTER_PORTS));
+    return CompletableFuture.supplyAsync(
+        () -> Daemon.start(work.resolve("meta" + id + ".log"), "metaserver " + id, arguments),
+        start -> new Thread(start).start());
+  }
+
+  private static void awaitHealthy() {
+    Await.until(
+        "all servers have caught up",
+        Duration.ofMinutes(2),
+        () ->
+            curvefs("cluster", "--meta", META, "--token-file", ROOT.resolve("admin.token"))
+                .out()
+                .contains("\nhealthy"));
+  }
+
+  /** Unpacks a sample, and starts its object store. */
+  private EmbeddedS3Server unpack(String release, String archive) throws IOException {
+    Path sample = SAMPLES.resolve(archive);
+    assertThat(sample).as("every release needs a sample: create it with make-sample").exists();
+    hasTokens = !release.equals(FIRST_RELEASE);
+    Shell.run("rm", "-rf", ROOT).ok(); // left by a run that was killed
+    Shell.run("tar", "-C", ROOT.getParent(), "--xattrs", "-xzf", sample).ok();
+    assertThat(ROOT.resolve("commit")).content().startsWith(release);
+    return EmbeddedS3Server.start(
+        EmbeddedS3Options.in(ROOT.resolve("s3"), "sample")
+            .listeningOn("127.0.0.1", S3_PORT)
+            .withKeys("sample", "sample-secret"));
   }
 
   private void checkBucket() throws IOException {
@@ -226,7 +298,7 @@ class StoredDataCompatibilityTest {
   }
 
   private Path mount(String name, String... more) throws IOException {
-    Path root = Files.createDirectory(work.resolve(name));
+    Path root = Files.createDirectories(work.resolve(name));
     List<String> options =
         line(
             "mount_wait=120",
