@@ -23,7 +23,7 @@ final class BalanceModel {
   static final RaftGroupId COORDINATOR = new RaftGroupId(0);
 
   /** Free disk space to keep. Below half of this, a server rejects file creation. */
-  private static final long RESERVE_BYTES = 2L << 30;
+  static final long RESERVE_BYTES = 2L << 30;
 
   /** Number of members needed to tolerate one failure. */
   private static final int FAULT_TOLERANT_MEMBERS = 3;

@@ -162,6 +162,14 @@ public record ClusterPlacementState(
       lagging = Set.copyOf(lagging);
     }
 
+    /**
+     * Returns the free space that each member needs for a split. The children rewrite their rows,
+     * while their first snapshots keep the parent's files.
+     */
+    public long splitBytes() {
+      return load.bytes() + BalanceModel.RESERVE_BYTES;
+    }
+
     GroupView ledBy(ServerId newLeader) {
       return new GroupView(id, members, newLeader, lagging, load);
     }

@@ -26,6 +26,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -108,13 +109,16 @@ public final class CheckCoordinator {
 
   /** Compares the digests that are not settled, and requests a check that is due. */
   public void runRound() {
+    health.running().forEach(WatchedReplica::findCopiedIndex);
     if (!replies.values().stream().allMatch(CompletableFuture::isDone)) {
       return;
     }
     Map<Integer, CompletableFuture<HelloReply>> next = new HashMap<>();
     for (WatchedReplica replica : health.running()) {
       ReplicaIntegrity own = replica.status();
-      if (own.getState() == State.VERIFIED || own.getState() == State.DIFFERS) {
+      if (own.getState() == State.VERIFIED
+          || own.getState() == State.DIFFERS
+          || (own.getState() == State.AGREES && own.getDisputedIndex() != 0)) {
         List<ServerInfo> all = members.apply(replica.group());
         List<ServerInfo> others = all.stream().filter(server -> server.getId() != self).toList();
         if (others.size() < all.size() && !isSettled(replica, own, others)) {
@@ -137,6 +141,11 @@ public final class CheckCoordinator {
                     one.getGroup() == own.getGroup() && one.getCheckIndex() == own.getCheckIndex())
             .filter(ReplicaIntegrity::hasDigest)
             .toList();
+    long disputed = disputedIndex(own, theirs, others.size() + 1);
+    replica.onDispute(disputed);
+    if (own.getState() == State.AGREES) {
+      return disputed == 0;
+    }
     State outcome = judge(own, theirs, others.size() + 1);
     if (outcome == State.DAMAGED) {
       replica.onDamage(
@@ -144,29 +153,44 @@ public final class CheckCoordinator {
     } else if (outcome != State.VERIFIED) {
       replica.onCompared(own.getCheckIndex(), outcome);
     }
-    return outcome == State.AGREES || outcome == State.DAMAGED;
+    return (outcome == State.AGREES && disputed == 0) || outcome == State.DAMAGED;
   }
 
   /**
-   * Judges a replica by the reports of other members for the same entry. A member that was copied
-   * after a difference had been found only repeats the rows of its source, so it cannot outvote
-   * this replica.
+   * Judges a replica by the reports of other members for the same entry. A member that may have
+   * been copied after a difference had been found only repeats the rows of its source, so it cannot
+   * outvote this replica.
    */
   static State judge(ReplicaIntegrity own, List<ReplicaIntegrity> others, int members) {
     State outcome =
         compare(
             own.getDigest(), others.stream().map(ReplicaIntegrity::getDigest).toList(), members);
-    if (outcome != State.DAMAGED || own.getDiffersMillis() == 0) {
+    if (outcome != State.DAMAGED) {
       return outcome;
     }
+    long disputed = disputedIndex(own, others, members);
     List<Long> independent =
         others.stream()
-            .filter(other -> other.getCopiedMillis() < own.getDiffersMillis())
+            .filter(other -> other.hasCopiedIndex() && other.getCopiedIndex() < disputed)
             .map(ReplicaIntegrity::getDigest)
             .toList();
     return compare(own.getDigest(), independent, members) == State.DAMAGED
         ? State.DAMAGED
         : State.DIFFERS;
+  }
+
+  /**
+   * Returns the index of the first check that has found the present difference, or 0 if there is
+   * none. Both sides keep it until all members agree, so that one of them may lose its record.
+   */
+  static long disputedIndex(ReplicaIntegrity own, List<ReplicaIntegrity> others, int members) {
+    if (others.stream().allMatch(other -> other.getDigest() == own.getDigest())) {
+      return others.size() + 1 == members ? 0 : own.getDisputedIndex();
+    }
+    return Stream.concat(Stream.of(own), others.stream())
+        .mapToLong(ReplicaIntegrity::getDisputedIndex)
+        .filter(index -> index != 0)
+        .reduce(own.getCheckIndex(), Math::min);
   }
 
   /**

@@ -13,6 +13,7 @@ import io.curvefs.proto.CheckReplicas;
 import io.curvefs.proto.ReplicaIntegrity;
 import io.curvefs.proto.ReplicaIntegrity.State;
 import io.curvefs.runtime.io.Checksums;
+import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -33,6 +34,9 @@ import org.slf4j.LoggerFactory;
  * Checks one running replica, and records the result in the file {@code checked} of its directory.
  * A check computes the digest of the rows at its log entry, and then verifies the files. Nothing is
  * reported once the replica has stopped, because a repair then moves its files. Thread-safe.
+ *
+ * <p>Invariant: <b>{@code copied_index} is absent, or at least the group's commit index at the time
+ * when the rows were last copied.</b> It is removed durably before a snapshot replaces the rows.
  */
 public final class WatchedReplica implements ReplicaWatcher {
   private static final Logger log = LoggerFactory.getLogger(WatchedReplica.class);
@@ -66,24 +70,42 @@ public final class WatchedReplica implements ReplicaWatcher {
   @GuardedBy("this")
   private long requestedIndex;
 
+  /** A read barrier that was requested after the last copy, or null. */
+  @GuardedBy("this")
+  private @Nullable CompletableFuture<?> sinceCopy;
+
+  /** Counts the snapshots that have been loaded. */
+  @GuardedBy("this")
+  private int copies;
+
   private volatile boolean isStopped;
 
-  WatchedReplica(ReplicaHealth server, RaftGroupId group, Path directory, Scheduler scheduler) {
+  /**
+   * @param isNew whether the replica starts without rows
+   */
+  WatchedReplica(
+      ReplicaHealth server, RaftGroupId group, Path directory, boolean isNew, Scheduler scheduler) {
     this.server = server;
     this.group = group;
     this.file = directory.resolve(FILE);
     this.scheduler = scheduler;
     this.startedNanos = scheduler.nanoTime();
-    this.result = read(file).toBuilder().setGroup(group.value()).build();
+    ReplicaIntegrity.Builder first =
+        isNew ? ReplicaIntegrity.newBuilder().setCopiedIndex(0) : read(file).toBuilder();
+    this.result = first.setGroup(group.value()).build();
   }
 
-  /** The file is the message after its CRC32C. Losing it only makes the next check come sooner. */
+  /** The file is the message after its CRC32C. Without it, the replica may be a recent copy. */
   private static ReplicaIntegrity read(Path file) {
     try {
       ByteBuffer bytes = ByteBuffer.wrap(Files.readAllBytes(file));
       if (bytes.remaining() >= Integer.BYTES
           && bytes.getInt() == Checksums.crc32c(bytes.duplicate())) {
-        return ReplicaIntegrity.parseFrom(bytes);
+        ReplicaIntegrity stored = ReplicaIntegrity.parseFrom(bytes);
+        // Release 0.9 stored only the time of a difference, so it may be as old as the log.
+        return stored.getDiffersMillis() != 0 && stored.getDisputedIndex() == 0
+            ? stored.toBuilder().setDisputedIndex(1).build()
+            : stored;
       }
     } catch (IOException e) {
       log.trace("a replica has no result of a check");
@@ -92,13 +114,19 @@ public final class WatchedReplica implements ReplicaWatcher {
   }
 
   @GuardedBy("this")
-  private void record(ReplicaIntegrity next) {
+  private void store(ReplicaIntegrity next) throws IOException {
     result = next;
     byte[] message = next.toByteArray();
     ByteBuffer bytes = ByteBuffer.allocate(Integer.BYTES + message.length);
+    bytes.putInt(Checksums.crc32c(ByteBuffer.wrap(message))).put(message);
+    LocalFiles.publish(Files.write(file.resolveSibling(FILE + ".new"), bytes.array()), file);
+  }
+
+  /** Like {@link #store}, for a change that the next check would repeat. */
+  @GuardedBy("this")
+  private void record(ReplicaIntegrity next) {
     try {
-      Files.write(
-          file, bytes.putInt(Checksums.crc32c(ByteBuffer.wrap(message))).put(message).array());
+      store(next);
     } catch (IOException e) {
       log.warn("cannot store the result of the check of group {}: {}", group, e.getMessage());
     }
@@ -109,12 +137,18 @@ public final class WatchedReplica implements ReplicaWatcher {
   }
 
   synchronized ReplicaIntegrity status() {
-    return running == null
-        ? result
-        : running.toBuilder()
+    if (running == null) {
+      return result;
+    }
+    ReplicaIntegrity.Builder status =
+        running.toBuilder()
             .setDiffersMillis(result.getDiffersMillis())
-            .setCopiedMillis(result.getCopiedMillis())
-            .build();
+            .setDisputedIndex(result.getDisputedIndex())
+            .setCopiedMillis(result.getCopiedMillis());
+    if (result.hasCopiedIndex()) {
+      status.setCopiedIndex(result.getCopiedIndex());
+    }
+    return status.build();
   }
 
   long startedNanos() {
@@ -128,7 +162,45 @@ public final class WatchedReplica implements ReplicaWatcher {
 
   /** Supplies the replica, which may have applied a check's entry already while it was starting. */
   public void onStarted(RaftGroupReplica<?> replica) {
+    synchronized (this) {
+      if (result.hasCopiedIndex() && Files.notExists(file)) {
+        record(result);
+      }
+    }
     started.complete(replica);
+  }
+
+  /**
+   * Takes a step towards knowing {@code copied_index}, without waiting. The index of the snapshot
+   * itself would be too low, because the source may have taken it long before the copy.
+   */
+  void findCopiedIndex() {
+    RaftGroupReplica<?> replica;
+    CompletableFuture<?> barrier;
+    int copy;
+    synchronized (this) {
+      if (isStopped || result.hasCopiedIndex() || !started.isDone()) {
+        return;
+      }
+      replica = scheduler.join(started);
+      barrier = sinceCopy;
+      copy = copies;
+    }
+    if (barrier == null || barrier.isCompletedExceptionally()) {
+      barrier = replica.readBarrier();
+    }
+    long index =
+        barrier.isDone() && !barrier.isCompletedExceptionally()
+            ? replica.position().appliedIndex()
+            : -1;
+    synchronized (this) {
+      if (!isStopped && copy == copies) {
+        sinceCopy = barrier;
+        if (index >= 0) {
+          record(result.toBuilder().setCopiedIndex(index).build());
+        }
+      }
+    }
   }
 
   /**
@@ -157,10 +229,13 @@ public final class WatchedReplica implements ReplicaWatcher {
   }
 
   @Override
-  public synchronized void onSnapshotLoad() {
-    if (!isStopped) {
-      record(result.toBuilder().setCopiedMillis(scheduler.millis()).build());
+  public synchronized void onSnapshotLoad() throws IOException {
+    if (isStopped) { // the next start loads the snapshot, and records that
+      throw new IOException("the replica is being closed");
     }
+    copies++;
+    sinceCopy = null;
+    store(result.toBuilder().clearCopiedIndex().setCopiedMillis(scheduler.millis()).build());
   }
 
   @Override
@@ -281,6 +356,13 @@ public final class WatchedReplica implements ReplicaWatcher {
   private synchronized void abandon(long index) {
     if (running != null && running.getCheckIndex() == index) {
       running = null;
+    }
+  }
+
+  /** Records the index of the first check that has found a difference, or 0 if all agree again. */
+  synchronized void onDispute(long index) {
+    if (!isStopped && result.getDisputedIndex() != index) {
+      record(result.toBuilder().setDisputedIndex(index).build());
     }
   }
 

@@ -60,6 +60,9 @@ public final class DataDirectory implements AutoCloseable {
       Pattern.compile(
           "lock|identity\\.properties(\\.new)?|admin\\.token|groups|unused-groups-\\d+|rebuilding|restored(\\.part|\\.done)?");
 
+  private static final String SEE_IDENTITY =
+      "see 'A damaged or missing identity.properties' in docs/operating/recover.md";
+
   /** Suffix of a group directory that is being deleted. */
   private static final String DELETING_SUFFIX = ".gone";
 
@@ -95,6 +98,12 @@ public final class DataDirectory implements AutoCloseable {
    * because the directory may have replaced a lost one.
    */
   private static final String GROUPS_KNOWN = "groups.known";
+
+  /**
+   * Written by the admin of a single server in place of a lost identity. Present until all groups
+   * have been found, and until then no missing group counts as new.
+   */
+  private static final String LOST = "lost";
 
   /** The numbers of the groups that splits have retired, separated by commas. */
   private static final String GROUPS_RETIRED = "groups.retired";
@@ -137,6 +146,8 @@ public final class DataDirectory implements AutoCloseable {
       String peers = text(config.peers());
       if (isUsed(identity)) {
         requireId(root, identity, config.id());
+      } else if (identity.containsKey(LOST)) {
+        replaceLostIdentity(root, identity, config, random);
       } else {
         String begunAs = config.join().isEmpty() ? peers : "";
         if (!identity.isEmpty()
@@ -166,6 +177,7 @@ public final class DataDirectory implements AutoCloseable {
       finishDeletions(root);
       DataDirectory directory = new DataDirectory(root, lockFile, identity);
       directory.save();
+      LocalFiles.force(root);
       return directory;
     } catch (IOException e) {
       lockFile.close();
@@ -241,6 +253,25 @@ public final class DataDirectory implements AutoCloseable {
     }
   }
 
+  private static void replaceLostIdentity(
+      Path root, Properties identity, MetaServerConfig config, RandomGenerator random)
+      throws IOException {
+    if (config.peers().size() > 1 || !config.join().isEmpty()) {
+      throw new IOException(
+          "%s has the line '%s', which is only for a single metaserver; %s"
+              .formatted(root.resolve(IDENTITY), LOST, SEE_IDENTITY));
+    }
+    Path coordinator = root.resolve(GROUPS).resolve(RaftGroupId.COORDINATOR.toString());
+    if (LocalFiles.list(coordinator).isEmpty()) {
+      throw new IOException(
+          "%s is missing too: put it back, or return to a backup; %s"
+              .formatted(coordinator, SEE_IDENTITY));
+    }
+    identity.keySet().retainAll(List.of(LOST, KEY));
+    initializeIdentity(identity, config, random);
+    identity.remove(UNUSED);
+  }
+
   /**
    * Derives the tag that is part of every Raft group's name on the wire, so that different clusters
    * cannot exchange messages. The initial servers compute it before the cluster exists.
@@ -295,12 +326,20 @@ public final class DataDirectory implements AutoCloseable {
         .toList();
   }
 
-  /** Reads the identity, which is empty if the directory is missing or has never been used. */
+  /**
+   * Reads the identity, which is empty if the directory is missing or has never been used. It is
+   * durable before anything is stored in {@code groups}, so it has been lost if only that exists.
+   */
   private static Properties read(Path root) throws IOException {
     Properties identity = new Properties();
     Path file = root.resolve(IDENTITY);
     if (Files.exists(file)) {
       identity.load(new StringReader(IdentityChecksum.verified(file)));
+    } else if (Files.notExists(file) && !LocalFiles.list(root.resolve(GROUPS)).isEmpty()) {
+      throw new IOException(
+          ("%s is missing, but the directory has replicas, so it is damaged or was copied in part:"
+                  + " put the file back, or copy the whole directory again. Without a copy, %s")
+              .formatted(file, SEE_IDENTITY));
     }
     return identity;
   }
@@ -520,7 +559,8 @@ public final class DataDirectory implements AutoCloseable {
    * Whether this directory has recorded that the group existed, and so may have had its replica.
    */
   public synchronized boolean mayHaveHosted(RaftGroupId group) {
-    return group.value() <= Integer.parseInt(identity.getProperty(GROUPS_KNOWN, "0"));
+    return identity.containsKey(LOST)
+        || group.value() <= Integer.parseInt(identity.getProperty(GROUPS_KNOWN, "0"));
   }
 
   /** Returns the groups that are recorded to exist, but have no replica in this directory. */
@@ -545,7 +585,8 @@ public final class DataDirectory implements AutoCloseable {
   /** Records that this server hosts all of its assigned groups up to the given number. */
   public synchronized void markHostedUpTo(int last) throws IOException {
     String known = Integer.toString(last);
-    if (!known.equals(identity.setProperty(GROUPS_KNOWN, known))) {
+    boolean wasLost = identity.remove(LOST) != null;
+    if (!known.equals(identity.setProperty(GROUPS_KNOWN, known)) || wasLost) {
       save();
     }
   }

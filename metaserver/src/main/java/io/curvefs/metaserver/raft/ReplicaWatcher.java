@@ -2,6 +2,7 @@ package io.curvefs.metaserver.raft;
 
 import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.proto.CheckReplicas;
+import java.io.IOException;
 
 /**
  * Watches the soundness of one running replica. Its methods are called on any thread, possibly with
@@ -21,8 +22,12 @@ public interface ReplicaWatcher {
     rows.close();
   }
 
-  /** Reports that a snapshot is about to replace the replica's rows. */
-  default void onSnapshotLoad() {}
+  /**
+   * Reports that a snapshot is about to replace the replica's rows.
+   *
+   * @throws IOException if it must not, because that cannot be recorded
+   */
+  default void onSnapshotLoad() throws IOException {}
 
   /**
    * Returns an index that another member has reported as committed, or 0. A leader needs all

@@ -105,6 +105,7 @@ enum PowerCut {
           group,
           content,
           "checked",
+          "checked.new",
           "members.new",
           "log/CURRENT.new",
           "vote/raft_meta.tmp",

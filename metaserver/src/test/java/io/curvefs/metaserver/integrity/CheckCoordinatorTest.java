@@ -31,16 +31,47 @@ class CheckCoordinatorTest {
     assertThat(CheckCoordinator.compare('a', digests, members)).isEqualTo(expected);
   }
 
-  /** The digests are "a" for this replica, and "b" for both others, of which one may be a copy. */
+  /**
+   * At entry 90, the digests are "a" for this replica, and "b" for both others, of which one may be
+   * a copy. Its clock is far behind.
+   */
   @ParameterizedTest
-  @CsvSource({"0, 2000, DAMAGED", "1000, 0, DAMAGED", "1000, 500, DAMAGED", "1000, 2000, DIFFERS"})
+  @CsvSource({
+    "0, 0, 80, DAMAGED",
+    "0, 0, 90, DIFFERS",
+    "0, 0, , DIFFERS",
+    "50, 50, 0, DAMAGED",
+    "50, 50, 49, DAMAGED",
+    "50, 50, 50, DIFFERS",
+    "50, 0, 80, DIFFERS",
+    "0, 50, 80, DIFFERS"
+  })
   void a_copy_from_after_the_difference_does_not_decide_it(
-      long differsMillis, long copiedMillis, State expected) {
-    ReplicaIntegrity own =
-        ReplicaIntegrity.newBuilder().setDigest('a').setDiffersMillis(differsMillis).build();
-    ReplicaIntegrity source = ReplicaIntegrity.newBuilder().setDigest('b').build();
-    ReplicaIntegrity copy = source.toBuilder().setCopiedMillis(copiedMillis).build();
+      long disputedHere, long disputedAtSource, Long copiedIndex, State expected) {
+    ReplicaIntegrity.Builder copy =
+        report('b', 0).toBuilder().clearCopiedIndex().setCopiedMillis(1);
+    if (copiedIndex != null) {
+      copy.setCopiedIndex(copiedIndex);
+    }
+    List<ReplicaIntegrity> others = List.of(report('b', disputedAtSource), copy.build());
 
-    assertThat(CheckCoordinator.judge(own, List.of(source, copy), 3)).isEqualTo(expected);
+    assertThat(CheckCoordinator.judge(report('a', disputedHere), others, 3)).isEqualTo(expected);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"0, a, 0", "0, ab, 90", "50, ab, 50", "50, a, 50", "50, aa, 0"})
+  void a_difference_is_remembered_until_all_members_agree(long before, String others, long after) {
+    List<ReplicaIntegrity> reports = others.chars().mapToObj(digest -> report(digest, 0)).toList();
+
+    assertThat(CheckCoordinator.disputedIndex(report('a', before), reports, 3)).isEqualTo(after);
+  }
+
+  private static ReplicaIntegrity report(int digest, long disputedIndex) {
+    return ReplicaIntegrity.newBuilder()
+        .setCheckIndex(90)
+        .setDigest(digest)
+        .setCopiedIndex(0)
+        .setDisputedIndex(disputedIndex)
+        .build();
   }
 }

@@ -161,6 +161,56 @@ class MetaServerTest {
   }
 
   @Test
+  void replicas_without_an_identity_are_refused_and_left_as_they_are() throws IOException {
+    MetaServerConfig config = alone(1);
+    runUntilFormed(config);
+    Path identity = directory.resolve("identity.properties");
+    Path kept = Files.move(identity, directory.resolve("kept"));
+
+    assertThatThrownBy(() -> start(config).close())
+        .hasMessageContainingAll(identity + " is missing", "put the file back", "recover.md");
+    assertThat(identity).doesNotExist();
+
+    Files.move(kept, identity);
+    runUntilFormed(config);
+  }
+
+  @Test
+  void a_first_start_that_ended_before_it_wrote_the_identity_is_repeated() throws IOException {
+    Files.createDirectory(directory.resolve("groups"));
+    Files.createFile(directory.resolve("lock"));
+    Files.writeString(directory.resolve("identity.properties.new"), "#crc");
+
+    runUntilFormed(alone(1));
+  }
+
+  @Test
+  void a_lone_server_writes_a_new_identity_when_asked_and_keeps_its_replicas() throws IOException {
+    MetaServerConfig config = alone(1);
+    runUntilFormed(config);
+    Files.writeString(directory.resolve("identity.properties"), "lost=true\n");
+
+    DataDirectory.open(alone(7), Scheduler.SYSTEM.random()).close(); // a typing error
+    runUntilFormed(config);
+
+    assertThat(directory.resolve("unused-groups-1")).doesNotExist();
+  }
+
+  @Test
+  void a_new_identity_does_not_make_a_missing_group_a_new_one() throws IOException {
+    Files.writeString(directory.resolve("identity.properties"), "lost=true\n");
+    assertThatThrownBy(() -> DataDirectory.open(alone(1), Scheduler.SYSTEM.random()))
+        .hasMessageContaining("groups/0 is missing");
+
+    Files.createDirectories(directory.resolve("groups/0/state"));
+    try (DataDirectory data = DataDirectory.open(alone(1), Scheduler.SYSTEM.random())) {
+      assertThat(data.mayHaveHosted(new RaftGroupId(4))).isTrue();
+      data.markHostedUpTo(3);
+      assertThat(data.mayHaveHosted(new RaftGroupId(4))).isFalse();
+    }
+  }
+
+  @Test
   void a_lone_server_that_has_lost_its_disk_is_no_member_of_the_cluster_it_began()
       throws IOException {
     Map<ServerId, HostPort> peers = Map.of(new ServerId(1), address());
@@ -190,9 +240,11 @@ class MetaServerTest {
 
   @Test
   void a_replica_that_has_left_is_deleted_even_if_the_process_ends_meanwhile() throws IOException {
+    MetaServerConfig config = alone(1);
+    DataDirectory.open(config, Scheduler.SYSTEM.random()).close();
     Path interrupted = directory.resolve("groups/3.gone/log");
     Files.createDirectories(interrupted);
-    try (DataDirectory data = DataDirectory.open(alone(1), Scheduler.SYSTEM.random())) {
+    try (DataDirectory data = DataDirectory.open(config, Scheduler.SYSTEM.random())) {
       assertThat(interrupted.getParent()).doesNotExist();
       Files.createDirectories(data.group(new RaftGroupId(4)).resolve("log"));
       data.deleteGroup(new RaftGroupId(4));

@@ -24,6 +24,7 @@ import io.curvefs.proto.ServerStatsRequest;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcMethod;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -34,6 +35,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Replicas whose files are sound, but whose rows differ, as after a bug. */
 @Tag("extended")
@@ -76,6 +79,11 @@ class DivergedReplicaTest {
   /** Gives the file another owner in one server's rows. */
   private void plantOwner(int server, int uid) throws IOException {
     cluster.stop(new ServerId(server));
+    changeOwner(server, uid);
+    cluster.start(new ServerId(server));
+  }
+
+  private void changeOwner(int server, int uid) throws IOException {
     try (SharedRocksDbMemory memory = new SharedRocksDbMemory(1 << 20, 1 << 20);
         ReplicaRowStore rows =
             ReplicaRowStore.open(
@@ -86,7 +94,6 @@ class DivergedReplicaTest {
       rows.write(change);
       rows.flush();
     }
-    cluster.start(new ServerId(server));
   }
 
   private ServerStatsReply stats(int server) {
@@ -99,21 +106,27 @@ class DivergedReplicaTest {
         .join();
   }
 
-  /** Runs a check, and waits until each server has concluded it with a state. */
+  /** Runs a check, and waits until each running server has concluded it with a state. */
   private void checkAndAwait(State expected) throws Exception {
+    await(check(), expected, cluster.running().stream().map(ServerId::value).toList());
+  }
+
+  private long check() throws IOException {
     ReconfigureGroupRequest check =
         ReconfigureGroupRequest.newBuilder()
             .setGroup(GROUP.value())
             .setCheck(CheckReplicas.getDefaultInstance())
             .build();
-    long index =
-        cluster
-            .call(GROUP, RpcMethod.RECONFIGURE_GROUP, check, ReconfigureGroupReply.class, TIMEOUT)
-            .getCheckIndex();
+    return cluster
+        .call(GROUP, RpcMethod.RECONFIGURE_GROUP, check, ReconfigureGroupReply.class, TIMEOUT)
+        .getCheckIndex();
+  }
+
+  private void await(long index, State expected, List<Integer> servers) throws Exception {
     WritebackFixture.awaitThat(
-        "all replicas report " + expected,
+        "the replicas " + servers + " report " + expected,
         () ->
-            IntStream.rangeClosed(1, 3)
+            servers.stream()
                 .allMatch(
                     server ->
                         stats(server).getIntegrityList().stream()
@@ -128,6 +141,49 @@ class DivergedReplicaTest {
 
   private List<Integer> repairs() {
     return IntStream.rangeClosed(1, 3).mapToObj(server -> stats(server).getRepairsCount()).toList();
+  }
+
+  /** Server 3 returns with the wrong rows of server 2, and may have copied them. */
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void a_member_that_has_lost_its_record_does_not_outvote_a_sound_replica(boolean soundOneToo)
+      throws Exception {
+    checkAndAwait(State.AGREES);
+    plantOwner(2, 1002);
+    cluster.stop(new ServerId(3));
+    checkAndAwait(State.DIFFERS);
+
+    changeOwner(3, 1002);
+    Files.write(directory.resolve("server-3/groups/1/checked"), new byte[0]);
+    if (soundOneToo) {
+      cluster.stop(new ServerId(1));
+      Files.delete(directory.resolve("server-1/groups/1/checked"));
+    }
+    cluster.start(new ServerId(3));
+    if (soundOneToo) {
+      cluster.start(new ServerId(1));
+    }
+    // The first check may end before server 1 has the digests of both others.
+    for (int i = 0; i < 2; i++) {
+      long index = check();
+      await(index, State.AGREES, List.of(2, 3));
+      await(index, State.DIFFERS, List.of(1));
+    }
+
+    assertThat(repairs()).containsExactly(0, 0, 0);
+  }
+
+  @Test
+  void a_member_that_was_only_down_decides_a_difference() throws Exception {
+    checkAndAwait(State.AGREES);
+    plantOwner(2, 1002);
+    cluster.stop(new ServerId(3));
+    checkAndAwait(State.DIFFERS);
+
+    cluster.start(new ServerId(3));
+    checkAndAwait(State.AGREES);
+
+    assertThat(repairs()).containsExactly(0, 1, 0);
   }
 
   @Test

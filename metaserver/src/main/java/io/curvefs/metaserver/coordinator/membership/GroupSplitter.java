@@ -6,6 +6,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.BalanceThresholds;
 import io.curvefs.metaserver.balance.ClusterPlacementState;
+import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
@@ -30,6 +31,7 @@ import io.curvefs.runtime.rpc.RpcErrors;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
@@ -111,10 +113,28 @@ public final class GroupSplitter extends PeriodicCoordinatorJob {
       return "the replicas of group %d differ: 'curvefs cluster check' says what to do"
           .formatted(group);
     }
-    return hasSoundReplicas(term.reports().picture(tables, List.of()), new RaftGroupId(group))
-        ? null
+    ClusterPlacementState cluster = term.reports().picture(tables, List.of());
+    return hasSoundReplicas(cluster, new RaftGroupId(group))
+        ? lackOfSpace(cluster, new RaftGroupId(group))
         : "group %d needs one replica or at least three, and all must be running and up to date: 'curvefs cluster' shows what is missing"
             .formatted(group);
+  }
+
+  /** A sealed group has no way back, so every member must be able to keep the children. */
+  private static @Nullable String lackOfSpace(ClusterPlacementState cluster, RaftGroupId id) {
+    GroupView group = Objects.requireNonNull(cluster.groupsById().get(id));
+    return cluster.servers().stream()
+        .filter(server -> group.members().contains(server.id()))
+        .filter(server -> server.diskBytes() != 0 && server.diskFreeBytes() < group.splitBytes())
+        .map(
+            server ->
+                "metaserver %s needs %s of free disk space for the split: free up space, or move replicas off it"
+                    .formatted(
+                        server.id(),
+                        String.format(
+                            Locale.ROOT, "%.1f GiB", group.splitBytes() / (double) (1L << 30))))
+        .findFirst()
+        .orElse(null);
   }
 
   private static boolean hasSoundReplicas(ClusterPlacementState cluster, RaftGroupId id) {

@@ -1,6 +1,7 @@
 package io.curvefs.metaserver.coordinator.membership;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -63,6 +64,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class BalanceRunnerTest {
   private static final int PARTITIONS = 24;
   private static final int MINUTE = 60;
+  private static final long GIB = 1L << 30;
 
   @TempDir private Path directory;
 
@@ -81,6 +83,8 @@ class BalanceRunnerTest {
   private long hotRequests;
 
   private long hotRequestsTotal;
+  private long groupBytes;
+  private long server2FreeBytes = 500 * GIB;
   private volatile boolean server2Differs;
   private volatile boolean transfersFail;
   private volatile boolean movesHang;
@@ -205,10 +209,13 @@ class BalanceRunnerTest {
         ServerHeartbeatRequest.newBuilder()
             .setServer(server(id))
             .setUpMillis(TimeUnit.NANOSECONDS.toMillis(nanoTime.get()));
+    if (groupBytes > 0) {
+      beat.setDiskBytes(1000 * GIB).setDiskFreeBytes(id == 2 ? server2FreeBytes : 500 * GIB);
+    }
     List<Integer> owners = tables.fileSystem(1).getPartitionGroupsList();
     for (int group : groups) {
       GroupLoad.Builder load = beat.addGroupsBuilder().setGroup(group).setLastIndex(100);
-      load.setDiffers(server2Differs && id == 2);
+      load.setDiffers(server2Differs && id == 2).setDiskBytes(groupBytes);
       List<Integer> living = tables.membersOf(group).stream().filter(up::contains).toList();
       int leader = leaders.getOrDefault(group, 0);
       load.setLeader(
@@ -364,6 +371,27 @@ class BalanceRunnerTest {
 
     assertThat(plan.getObstaclesList()).isNotEmpty().allMatch(why -> why.contains("differ"));
     assertThat(plan.getPlannedList()).noneMatch(step -> step.getKind() == BalanceStep.Kind.SPLIT);
+  }
+
+  @Test
+  void a_group_is_split_only_if_each_member_has_room_for_a_second_copy() throws Exception {
+    List<PartitionId> moved =
+        List.of(PartitionId.newBuilder().setFileSystem(1).setPartition(3).build());
+    groupBytes = 10 * GIB;
+    server2FreeBytes = 12 * GIB - 1;
+    pass(1);
+
+    assertThat(plan().getObstaclesList())
+        .isNotEmpty()
+        .allMatch(why -> why.contains("metaserver 2"));
+    assertThatThrownBy(() -> splits.split(coordinator.leaderTerm(), 1, moved).join())
+        .hasMessageContainingAll("cannot split group 1", "metaserver 2", "12.0 GiB");
+    assertThat(coordinator.tables().splits()).isEmpty();
+
+    server2FreeBytes = 12 * GIB;
+    pass(1);
+
+    assertThat(splits.split(coordinator.leaderTerm(), 1, moved).join().getDone()).isTrue();
   }
 
   @Test
