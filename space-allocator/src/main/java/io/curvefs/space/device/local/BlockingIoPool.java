@@ -1,6 +1,5 @@
 package io.curvefs.space.device.local;
 
-import io.curvefs.runtime.time.PoolSize;
 import io.curvefs.space.device.DeviceTimeoutException;
 import io.curvefs.space.device.UnansweredWriteListener;
 import io.curvefs.space.device.UninterruptibleWait;
@@ -41,7 +40,7 @@ final class BlockingIoPool {
   /** Advice for error messages about calls that hang. */
   static final String REMEDY = "Check the kernel log (dmesg) for a failed disk or file server.";
 
-  private static final int THREADS_MAX = PoolSize.of(64);
+  private static final int THREADS_MAX = 64;
   private static final long IDLE_SECONDS = 10;
 
   private final String device;
