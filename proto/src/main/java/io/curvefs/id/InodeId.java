@@ -44,6 +44,19 @@ public record InodeId(long value) implements Comparable<InodeId> {
     return (int) (value >>> PARTITION_SHIFT);
   }
 
+  /**
+   * Returns the number after which a partition's new inodes are numbered. Its low 32 bits are the
+   * partition's index in reverse, so that each added partition halves one of the widest gaps.
+   *
+   * <p>Invariant: among the first 2^k partitions, any two bases are at least 2^(32-k) apart in
+   * their low 32 bits. Programs such as cpio keep only those, and take equal ones for hard links.
+   * Release 0.9 and earlier numbered a partition from its start, so inodes exist below the base.
+   */
+  public static long baseOf(int partition) {
+    return ((long) partition << PARTITION_SHIFT)
+        + Integer.toUnsignedLong(Integer.reverse(partition));
+  }
+
   @Override
   public int compareTo(InodeId other) {
     return Long.compare(value, other.value);

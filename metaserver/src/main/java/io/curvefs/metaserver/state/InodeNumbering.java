@@ -8,8 +8,9 @@ import io.curvefs.proto.Partition;
 import io.curvefs.proto.PreparedTransaction;
 
 /**
- * Chooses where a partition's inode numbers continue after a restore, rebuild or load. Kernels,
- * caches and journals may still hold the numbers of a lost history, whose counters are unknown.
+ * Chooses where a partition's inode numbers continue: above its {@link InodeId#baseOf base}, and
+ * further on after a restore, rebuild or load. Kernels, caches and journals may then still hold the
+ * numbers of a lost history, whose counters are unknown.
  *
  * <p>The first new number skips all that the partition can have assigned since its state was saved.
  * It then advances to a position that only the clock determines, modulo {@link #PERIOD}. Histories
@@ -20,6 +21,10 @@ import io.curvefs.proto.PreparedTransaction;
  * average. Two histories that begin over 36 hours apart may meet by chance, with a probability of
  * their number of inodes in the partition divided by {@link #PERIOD}. Each step takes at most an
  * eighth of the remaining numbers.
+ *
+ * <p>The positions of the partitions are spread over the period as their bases are over 2^32. That
+ * makes equal low halves unlikely, but cannot exclude them: a skip is wider than the gap between
+ * two bases, and a number that is never reused matters more.
  */
 public final class InodeNumbering {
   private static final long PER_SECOND = 1 << 14;
@@ -79,18 +84,23 @@ public final class InodeNumbering {
    * @param now see {@code WallClock.idSeconds}
    */
   public static long next(Partition partition, boolean hasEarlierHistory, int now) {
-    long next = partition.getNextInode();
+    long stored = partition.getNextInode();
+    int index = (int) (stored >>> InodeId.PARTITION_SHIFT);
+    long base = InodeId.baseOf(index);
+    long next = Math.max(stored, base + 1); // a lost history may have moved to the base too
     long stepMax = Math.max(1, Math.floorMod(-next, PARTITION_SIZE) / 8);
-    boolean isUnused = next % PARTITION_SIZE == 1 || next == InodeId.ROOT.value() + 1;
+    boolean isUnused = stored % PARTITION_SIZE == 1 || stored == InodeId.ROOT.value() + 1;
     if (isUnused && hasEarlierHistory) {
       next += stepMax;
     } else if (isRolledBack(partition)) {
       long lostSeconds = Math.max(0L, now - partition.getRolledBackSeconds()) + SKEW_SECONDS;
       next += Math.min(stepMax, lostSeconds * PER_SECOND);
     } else {
-      return next;
+      // After a skip that ended below the base, the numbers there may be those of a lost history.
+      return hasEarlierHistory ? stored : next;
     }
     long period = Math.min(PERIOD, Long.highestOneBit(stepMax));
-    return next + Math.floorMod(now * PER_SECOND - next, period);
+    long spread = (base % PARTITION_SIZE * period) >>> Integer.SIZE;
+    return next + Math.floorMod(now * PER_SECOND + spread - next, period);
   }
 }

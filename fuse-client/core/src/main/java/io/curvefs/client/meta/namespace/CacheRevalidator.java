@@ -56,10 +56,28 @@ final class CacheRevalidator {
   private final boolean usesLeases;
   private final Map<Segment, Revalidation> latest = new ConcurrentHashMap<>();
 
-  /** The inodes from the same position on in each of a group's partitions, which fill together. */
-  private record Segment(RaftGroupId group, long start) {
-    static long startOf(InodeId inode) {
-      return inode.value() & ((1L << InodeId.PARTITION_SHIFT) - SEGMENT_INODES);
+  /**
+   * The inodes from the same position on in each of a group's partitions, which fill together.
+   *
+   * @param isBelowBase whether the position counts from the partition's start, not from its base
+   */
+  record Segment(RaftGroupId group, boolean isBelowBase, long position) {
+    static Segment of(RaftGroupId group, InodeId inode) {
+      boolean isBelowBase = inode.value() < InodeId.baseOf(inode.partition());
+      long position = inode.value() - origin(inode.partition(), isBelowBase);
+      return new Segment(group, isBelowBase, position & -SEGMENT_INODES);
+    }
+
+    private static long origin(int partition, boolean isBelowBase) {
+      return isBelowBase ? (long) partition << InodeId.PARTITION_SHIFT : InodeId.baseOf(partition);
+    }
+
+    long startIn(int partition) {
+      return origin(partition, isBelowBase) + position;
+    }
+
+    boolean contains(InodeId inode) {
+      return equals(of(group, inode));
     }
   }
 
@@ -92,7 +110,7 @@ final class CacheRevalidator {
     if (!usesLeases) {
       return;
     }
-    Segment segment = new Segment(meta.groupOf(inode), Segment.startOf(inode));
+    Segment segment = Segment.of(meta.groupOf(inode), inode);
     Revalidation last = latest.get(segment);
     if (last != null && meta.leases().isHeld(last.epoch, inode, 0)) {
       awaitPartition(segment, last, inode.partition());
@@ -193,9 +211,10 @@ final class CacheRevalidator {
     List<Integer> groups = meta.fileSystem().getPartitionGroupsList();
     BitSet partitions = new BitSet();
     for (int partition = 0; partition < groups.size(); partition++) {
-      if (groups.get(partition) == segment.group.value()) {
+      long start = segment.startIn(partition);
+      if (groups.get(partition) == segment.group.value()
+          && segment.contains(new InodeId(start + 1))) {
         partitions.set(partition);
-        long start = ((long) partition << InodeId.PARTITION_SHIFT) + segment.start;
         for (long first = start; first < start + SEGMENT_INODES; first += InodeRanges.SIZE) {
           cache.inodes().forEachLostLease(first, epoch, add);
         }
@@ -203,10 +222,7 @@ final class CacheRevalidator {
     }
     cache
         .directories()
-        .forEachLostLease(
-            id -> Segment.startOf(id) == segment.start && partitions.get(id.partition()),
-            epoch,
-            add);
+        .forEachLostLease(id -> segment.contains(id) && partitions.get(id.partition()), epoch, add);
     List<InodeRange> ranges = new ArrayList<>();
     offsets.forEach(
         (first, bits) ->

@@ -6,6 +6,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.cache.MetadataCache;
+import io.curvefs.client.meta.namespace.CacheRevalidator.Segment;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.error.ErrorCode;
@@ -40,6 +41,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Random;
 import java.util.concurrent.Callable;
+import java.util.function.LongUnaryOperator;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
@@ -401,6 +403,21 @@ class RevalidationTest {
   private static void await(Callable<Boolean> condition) throws Exception {
     while (!condition.call()) {
       Thread.sleep(10);
+    }
+  }
+
+  @Test
+  void partitions_share_a_segment_whether_they_were_numbered_from_their_base_or_their_start() {
+    RaftGroupId group = new RaftGroupId(1);
+    for (LongUnaryOperator origin :
+        List.<LongUnaryOperator>of(
+            partition -> InodeId.baseOf((int) partition),
+            partition -> partition << InodeId.PARTITION_SHIFT)) {
+      Segment segment = Segment.of(group, new InodeId(origin.applyAsLong(3) + 70_000));
+
+      assertThat(segment.startIn(5)).isEqualTo(origin.applyAsLong(5) + 65_536);
+      assertThat(segment.contains(new InodeId(origin.applyAsLong(5) + 70_000))).isTrue();
+      assertThat(segment.contains(new InodeId(origin.applyAsLong(5) + 1))).isFalse();
     }
   }
 }
