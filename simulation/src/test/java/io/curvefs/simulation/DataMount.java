@@ -97,7 +97,7 @@ public final class DataMount {
     this.disk = disk;
     SimulatedProcess process = mount.process();
     BucketBlockLoader loader =
-        new BucketBlockLoader(mount.namespace(), mount.meta(), store, process);
+        new BucketBlockLoader(mount.namespace(), mount.meta(), store, mount.meta().clock());
     PageCache kernelCache = new PageCache(kernel, process, 10_000);
     data =
         new ObjectFileIoProvider(
@@ -107,7 +107,7 @@ public final class DataMount {
             new UncachedBlockReader(
                 journal == null ? loader : Writeback.source(journal, loader), shared),
             newBuffer(process),
-            process,
+            mount.meta().clock(),
             COMMIT_AGE,
             kernelCache,
             journal == null

@@ -29,6 +29,8 @@ import io.curvefs.client.pagecache.Kernel;
 import io.curvefs.client.process.CurvefsHome;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.PrefixListing;
+import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.runtime.time.WallClock;
 import java.time.Clock;
 import java.util.Arrays;
 import java.util.Map;
@@ -674,6 +676,20 @@ class ArchitectureTest {
                   .or(nameMatching(".*[.]LeaderClient([$].*)?"))
                   .and(not(SYSTEM_ADAPTERS)))
           .should(new BypassTheScheduler());
+
+  /**
+   * File times come from {@code MetaClient.clock}. A successor's check of journals dates nothing.
+   */
+  @ArchTest
+  static final ArchRule mountsDoNotDateFilesByTheHostsClock =
+      noClasses()
+          .that(
+              resideInAnyPackage("io.curvefs.client..")
+                  .and(not(nameMatching(".*[.]WorkerSuccession"))))
+          .should()
+          .accessField(WallClock.class, "SYSTEM")
+          .orShould()
+          .callMethod(Scheduler.class, "now");
 
   /** A response may be short or empty although more objects follow. */
   @ArchTest

@@ -50,6 +50,7 @@ final class JournalOpener {
   private final FileSystem fileSystem;
   private final JournalRegistry registry;
   private final JournalDiskSpace space;
+  private final WallClock clock;
   private final Runnable progress;
 
   /** The options with the account's home directory; {@link #writeback} unless $HOME differs. */
@@ -67,6 +68,7 @@ final class JournalOpener {
    * Creates the opener.
    *
    * @param evictableBytes see {@link JournalDiskSpace}
+   * @param clock dates the journals' blocks
    * @param progress called periodically while a large journal is being read
    */
   JournalOpener(
@@ -74,7 +76,9 @@ final class JournalOpener {
       FileSystem fileSystem,
       Path mountPoint,
       LongUnaryOperator evictableBytes,
+      WallClock clock,
       Runnable progress) {
+    this.clock = clock;
     this.options = options;
     this.writeback = options.writeback();
     this.fileSystem = fileSystem;
@@ -415,7 +419,7 @@ final class JournalOpener {
               uuid,
               writeback.followsDisk() ? Journal.FOLLOW_DISK : writeback.bytesMax(),
               acceptsBlocks,
-              WallClock.SYSTEM,
+              clock,
               Scheduler.SYSTEM,
               progress);
       opened.put(key, journal);

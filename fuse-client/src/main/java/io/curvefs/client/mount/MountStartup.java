@@ -192,7 +192,7 @@ public final class MountStartup {
     DataLayer data = openData(namespace, meta, fileSystem, kernel);
     VfsLayer files = openVfs(namespace, meta, data, accessLog);
     registerMetrics(meta, data, files.vfs(), accessLog);
-    JnrFuseMount fuse = openFuse(files, kernel, localLocks, accessLog);
+    JnrFuseMount fuse = openFuse(files, meta.clock(), kernel, localLocks, accessLog);
     MountTable.MountEntry entry =
         inherited != null
             ? inherited.entry()
@@ -391,7 +391,11 @@ public final class MountStartup {
   }
 
   private JnrFuseMount openFuse(
-      VfsLayer files, KernelNotifier kernel, boolean localLocks, @Nullable AccessLog accessLog)
+      VfsLayer files,
+      WallClock clock,
+      KernelNotifier kernel,
+      boolean localLocks,
+      @Nullable AccessLog accessLog)
       throws IOException {
     return new JnrFuseMount(
         mountPoint,
@@ -410,7 +414,7 @@ public final class MountStartup {
             options.threads(),
             options.priorityBoost(),
             options.passed()),
-        WallClock.SYSTEM,
+        clock,
         registry,
         files.jobs(),
         accessLog,

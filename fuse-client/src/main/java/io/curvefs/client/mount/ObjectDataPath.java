@@ -28,7 +28,6 @@ import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.objectstore.s3.SourceBuckets;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.runtime.metrics.CpuPressure;
-import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.Sites;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
@@ -110,7 +109,8 @@ final class ObjectDataPath implements DataPath {
                   ByteRateLimiter.of(options.uploadBytesPerSecond()),
                   ByteRateLimiter.of(options.downloadBytesPerSecond())));
       JournalOpener opener =
-          new JournalOpener(options, fileSystem, mountPoint, this::evictableBytesOn, progress);
+          new JournalOpener(
+              options, fileSystem, mountPoint, this::evictableBytesOn, meta.clock(), progress);
       JournalSet journals = opener.open();
       this.journalWarnings = opener.warnings();
       this.hasVolatileJournal = opener.isVolatile();
@@ -120,7 +120,7 @@ final class ObjectDataPath implements DataPath {
               : opened(
                   new JournalClaimingObjectStore(
                       store, uuid.toString(), journals.names(), journals::isDrained));
-      this.bucket = opened(new BucketBlockLoader(namespace, meta, objects, WallClock.SYSTEM));
+      this.bucket = opened(new BucketBlockLoader(namespace, meta, objects, meta.clock()));
       CacheMissBlockLoader source =
           store.throttleImports(
               new ImportedBlockLoader(
@@ -152,7 +152,7 @@ final class ObjectDataPath implements DataPath {
                   bucket,
                   caches.blocks(),
                   writeBuffer,
-                  WallClock.SYSTEM,
+                  meta.clock(),
                   COMMIT_AGE,
                   listener,
                   places));

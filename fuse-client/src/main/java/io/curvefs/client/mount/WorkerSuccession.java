@@ -15,6 +15,7 @@ import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -109,7 +110,8 @@ public final class WorkerSuccession {
     BacklogStatus backlog = mount.backlog().orElse(null);
     if (backlog != null) {
       Path point = receiver.identity().entry().point();
-      new JournalOpener(options, fileSystem, point, device -> 0, progress).requireTakeOver(backlog);
+      new JournalOpener(options, fileSystem, point, device -> 0, WallClock.SYSTEM, progress)
+          .requireTakeOver(backlog);
     }
     MemoryFile file = receiver.stateFile();
     FileHandleRecord.requireNoHiddenLoss(file.path());

@@ -17,6 +17,7 @@ import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.auth.TokenSource;
 import io.curvefs.runtime.io.HomeDirectory;
 import io.curvefs.runtime.io.LocalFiles;
+import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -46,7 +47,9 @@ class JournalOpenerTest {
     MountOptions options =
         MountOptions.parse("writeback,writeback_dir=" + home.resolve(directory), false, home);
     JournalSet journal =
-        new JournalOpener(options, FILE_SYSTEM, Path.of("/mnt"), device -> 0, () -> {}).open();
+        new JournalOpener(
+                options, FILE_SYSTEM, Path.of("/mnt"), device -> 0, WallClock.SYSTEM, () -> {})
+            .open();
     assertThat(journal).isNotNull();
     return journal;
   }
@@ -72,7 +75,8 @@ class JournalOpenerTest {
 
   private JournalOpener opener(String options) {
     MountOptions parsed = MountOptions.parse(options.replace("~", home.toString()), false, home);
-    return new JournalOpener(parsed, FILE_SYSTEM, Path.of("/mnt"), device -> 0, () -> {});
+    return new JournalOpener(
+        parsed, FILE_SYSTEM, Path.of("/mnt"), device -> 0, WallClock.SYSTEM, () -> {});
   }
 
   private List<String> journalsIn(String... caches) {
@@ -228,7 +232,9 @@ class JournalOpenerTest {
       HomeDirectory.select(Map.of("CURVEFS_USER_HOME", scratch.toString()));
       MountOptions options = MountOptions.parse("writeback", false, scratch);
       JournalSet journal =
-          new JournalOpener(options, FILE_SYSTEM, Path.of("/mnt"), device -> 0, () -> {}).open();
+          new JournalOpener(
+                  options, FILE_SYSTEM, Path.of("/mnt"), device -> 0, WallClock.SYSTEM, () -> {})
+              .open();
       assertThat(journal).isNotNull();
       journal.close();
       // The earlier journal was opened, found empty and unregistered.
@@ -248,7 +254,9 @@ class JournalOpenerTest {
     MountOptions options =
         MountOptions.parse("writeback,cache_free=" + home.toFile().getTotalSpace(), false, home);
     try (JournalSet journal =
-        new JournalOpener(options, FILE_SYSTEM, Path.of("/mnt"), device -> 0, () -> {}).open()) {
+        new JournalOpener(
+                options, FILE_SYSTEM, Path.of("/mnt"), device -> 0, WallClock.SYSTEM, () -> {})
+            .open()) {
       assertThat(journal.usage().storedBytesMax()).isEqualTo(64 << 20);
     }
   }

@@ -150,7 +150,7 @@ record RequestDispatcher(
             ? withLeaderHint(RaftGroupId.COORDINATOR, leaders, () -> coordinator.handle(coordinate))
             : CompletableFuture.failedFuture(otherCluster());
       }
-      case HELLO -> CompletableFuture.completedFuture(hello.apply((HelloRequest) request));
+      case HELLO -> CompletableFuture.completedFuture(greet((HelloRequest) request));
       case BACKUP -> {
         BackupRequest backup = (BackupRequest) request;
         RaftGroupId group = new RaftGroupId(backup.getGroup());
@@ -183,6 +183,16 @@ record RequestDispatcher(
                           .build(),
                   control);
     };
+  }
+
+  /** Every mount asks for the time, so that reply must not grow with the cluster. */
+  private HelloReply greet(HelloRequest request) {
+    return request.getTimeOnly()
+        ? HelloReply.newBuilder()
+            .setClusterUuid(cluster.get())
+            .setNowMicros(scheduler.micros())
+            .build()
+        : hello.apply(request);
   }
 
   /** Returns whether a request with the given cluster mark is addressed to this cluster. */

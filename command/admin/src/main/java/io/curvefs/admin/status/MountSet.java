@@ -5,6 +5,7 @@ import io.curvefs.proto.Client;
 import io.curvefs.proto.MountCacheReport;
 import io.curvefs.proto.Session;
 import java.time.Duration;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -83,6 +84,14 @@ public record MountSet(List<Client> mounts) {
   /** Returns the mounts that have missed two heartbeats. */
   public MountSet silent() {
     return where(mount -> mount.getHeartbeatAgeMillis() >= SILENT_AFTER.toMillis());
+  }
+
+  /** Returns how far the clock that is most wrong is ahead of the metaservers', or 0. */
+  public long clockOffsetMillis() {
+    return mounts.stream()
+        .map(mount -> mount.getWorker().getClockOffsetMillis())
+        .max(Comparator.comparingLong(Math::abs))
+        .orElse(0L);
   }
 
   /** Returns the size of the write-back data that is not uploaded yet. */

@@ -29,6 +29,7 @@ public final class StatusFindings {
   private static final Duration BACKUP_AGE_MAX_WITHOUT_SCHEDULE = Duration.ofDays(2);
 
   private static final Duration PENDING_AGE_MAX = Duration.ofHours(1);
+  private static final Duration CLOCK_OFFSET_NOTED = Duration.ofSeconds(1);
   private static final double NEARLY_FULL = 0.95;
   private static final int NAMES_MAX = 3;
 
@@ -42,6 +43,7 @@ public final class StatusFindings {
     checkStores(overview.knownMounts());
     overview.details().forEach(this::checkJournals);
     checkMounts(overview.knownMounts().silent());
+    checkClocks(overview.knownMounts());
     overview.details().forEach(this::checkSpace);
     overview.sharedCaches().forEach(this::checkSharedCache);
     overview.cluster().fileSystems().forEach(this::checkBackups);
@@ -117,6 +119,31 @@ public final class StatusFindings {
       problems.add(
           "the heartbeats of %s on %s have stopped: check the host and its network"
               .formatted(counted(silent.size(), "mount"), someOf(silent.byHost().keySet())));
+    }
+  }
+
+  /** Only a note, because the mounts correct their file times. */
+  private void checkClocks(MountSet mounts) {
+    List<String> hosts = new ArrayList<>();
+    mounts
+        .byHost()
+        .forEach(
+            (host, own) -> {
+              long offset = own.clockOffsetMillis();
+              if (Math.abs(offset) >= CLOCK_OFFSET_NOTED.toMillis()) {
+                hosts.add(
+                    String.format(
+                        Locale.ROOT,
+                        "%s (%,d s %s)",
+                        host,
+                        Math.round(Math.abs((double) offset) / 1000),
+                        offset < 0 ? "behind" : "ahead"));
+              }
+            });
+    if (!hosts.isEmpty()) {
+      notes.add(
+          "the clock differs from the metaservers' on %s, whose mounts correct their file times: synchronize the clocks"
+              .formatted(someOf(hosts)));
     }
   }
 

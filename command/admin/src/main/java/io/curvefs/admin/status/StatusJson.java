@@ -124,6 +124,7 @@ public final class StatusJson {
     return json.with("mounts", mounts.size())
         .with("mounts_silent", mounts.silent().size())
         .with("mounts_reporting_caches", mounts.where(Client::hasCaches).size())
+        .with("clock_offset_seconds", (double) mounts.clockOffsetMillis() / 1000)
         .with("staged_bytes", mounts.pendingBytes())
         .with("disk_cache", mounts.diskCaches().toJson())
         .with("running_warmups", mounts.runningWarmups())

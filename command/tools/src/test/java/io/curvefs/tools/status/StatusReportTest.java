@@ -9,6 +9,7 @@ import io.curvefs.admin.status.FileSystemDetails;
 import io.curvefs.admin.status.MountSet;
 import io.curvefs.admin.status.MountSet.CacheUsage;
 import io.curvefs.admin.status.StatusFindings;
+import io.curvefs.admin.status.StatusJson;
 import io.curvefs.admin.status.UsageTotals;
 import io.curvefs.admin.volume.HeldSpaceReport;
 import io.curvefs.proto.BackupStatus;
@@ -20,6 +21,7 @@ import io.curvefs.proto.JobLoad;
 import io.curvefs.proto.JobRanking;
 import io.curvefs.proto.JobRates;
 import io.curvefs.proto.MountCacheReport;
+import io.curvefs.proto.MountWorker;
 import io.curvefs.proto.Quota;
 import io.curvefs.proto.QuotaUse;
 import io.curvefs.proto.RankedJob;
@@ -194,5 +196,23 @@ class StatusReportTest {
 
     assertThat(history.charts()).contains("30 d", "d=\"M0.00 ").hasSizeLessThan(100_000);
     assertThat(history.charts().split("h0", -1)).as("five lines without gaps").hasSize(6);
+  }
+
+  @Test
+  void a_note_names_the_hosts_whose_clock_is_off_by_a_second_or_more() {
+    Map.of("fast", 2_000, "near", -900, "right", 0, "slow", -59_990)
+        .forEach(
+            (host, millis) ->
+                clients.add(
+                    mount(host, "/mnt", 1)
+                        .setWorker(MountWorker.newBuilder().setClockOffsetMillis(millis))
+                        .build()));
+    StatusFindings findings = new StatusFindings(overview());
+
+    assertThat(findings.notes())
+        .anyMatch(note -> note.contains("on fast (2 s ahead), slow (60 s behind), whose mounts"));
+    assertThat(findings.problems()).noneMatch(problem -> problem.contains("clock"));
+    assertThat(StatusJson.of(overview(), findings).toString())
+        .containsPattern("host=slow[^}]*clock_offset_seconds=-59.99");
   }
 }

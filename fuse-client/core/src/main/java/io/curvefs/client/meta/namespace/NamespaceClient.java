@@ -78,7 +78,7 @@ public final class NamespaceClient implements FileAttributeCache {
     this(
         meta,
         options,
-        new MetadataCache(options, meta.leases(), meta.scheduler()::nanoTime, meta.scheduler()));
+        new MetadataCache(options, meta.leases(), meta.scheduler()::nanoTime, meta.clock()));
     meta.addLeaseListener(cache::endLease);
     addChangeListener(inodeCache::invalidateChunks);
   }

@@ -32,6 +32,7 @@ import io.curvefs.runtime.rpc.Network;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcTransport;
 import io.curvefs.runtime.rpc.SettingsWatcher;
+import io.curvefs.runtime.time.HostClock;
 import io.curvefs.runtime.time.Scheduler;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
@@ -69,6 +70,7 @@ public final class MetaClient implements AutoCloseable {
   private final ScheduledExecutorService timer;
   private final MountRoutingTable routes;
   private final MemcachedMembership cacheServers = new MemcachedMembership();
+  private final ClusterClock clock;
   private final SessionRpcClient sessionRpc;
   private final SessionKeeper sessions;
   private final OpenFileReporter reporter;
@@ -122,6 +124,7 @@ public final class MetaClient implements AutoCloseable {
     this.rpc = network.connect(IO_THREADS, credentials);
     this.timer = scheduler.newScheduledPool("meta-timer", 1);
     this.routes = new MountRoutingTable(servers);
+    this.clock = new ClusterClock(scheduler, new ServerTimeClient(rpc, routes)::ask);
     this.leaders =
         new LeaderClient(new PollSharingTransport(rpc, timer), routes::members, routes::has, timer);
     MetaRequestMetrics requests = new MetaRequestMetrics(scheduler, registry);
@@ -136,6 +139,7 @@ public final class MetaClient implements AutoCloseable {
     this.sessionRpc =
         new SessionRpcClient(
             leaders,
+            clock,
             routes,
             requests,
             fileSystem,
@@ -163,6 +167,7 @@ public final class MetaClient implements AutoCloseable {
     this.mutations =
         new MutationSender(
             leaders,
+            clock,
             follower,
             routes,
             requests,
@@ -252,6 +257,7 @@ public final class MetaClient implements AutoCloseable {
     boolean connected = false;
     try {
       client.sessions.start(Deadline.in(scheduler, connectTimeout), options.operationMax());
+      client.measureClock();
       client.restoredMillis = client.fileSystem().getRestoredMillis();
       if (state.origin() != MountState.Origin.MOUNT) {
         client.resume();
@@ -265,6 +271,13 @@ public final class MetaClient implements AutoCloseable {
       } else if (!connected) {
         client.detach();
       }
+    }
+  }
+
+  /** The first measurement also opens connections, so a second one refines a correction. */
+  private void measureClock() throws ErrorCodeException {
+    if (RpcFutures.await(scheduler, clock.measure())) {
+      RpcFutures.await(scheduler, clock.measure());
     }
   }
 
@@ -288,6 +301,7 @@ public final class MetaClient implements AutoCloseable {
   }
 
   private void onHeartbeat(SessionKeeper.ClientSession session) {
+    clock.measureIfDue();
     long latest = fileSystem().getRestoredMillis();
     if (latest != restoredMillis) {
       restoredMillis = latest;
@@ -362,6 +376,11 @@ public final class MetaClient implements AutoCloseable {
   /** Returns the source of time, threads and waits for everything that uses this client. */
   public Scheduler scheduler() {
     return scheduler;
+  }
+
+  /** Returns the clock for choosing and judging file times; see {@link ClusterClock}. */
+  public HostClock clock() {
+    return clock;
   }
 
   /** Returns the threads that return lock delegations. */

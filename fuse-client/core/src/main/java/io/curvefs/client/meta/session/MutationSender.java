@@ -23,6 +23,7 @@ import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.runtime.time.WallClock;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -45,6 +46,7 @@ public final class MutationSender {
   private static final Logger log = LoggerFactory.getLogger(MutationSender.class);
 
   private final LeaderClient leaders;
+  private final WallClock clock;
   private final SplitFollower follower;
   private final MountRoutingTable routes;
   private final MetaRequestMetrics requests;
@@ -68,6 +70,7 @@ public final class MutationSender {
    */
   MutationSender(
       LeaderClient leaders,
+      WallClock clock,
       SplitFollower follower,
       MountRoutingTable routes,
       MetaRequestMetrics requests,
@@ -83,6 +86,7 @@ public final class MutationSender {
     this.state = state;
     this.inherited = inherited;
     this.leaders = leaders;
+    this.clock = clock;
     this.follower = follower;
     this.routes = routes;
     this.requests = requests;
@@ -395,7 +399,7 @@ public final class MutationSender {
             .setTarget(routes.target(group, request.getSession()))
             .setSlot(request.getSlot())
             .setSequence(request.getSequence())
-            .setTime(scheduler.now())
+            .setTime(clock.now())
             .build();
     return inSession(
             deadline,
@@ -466,7 +470,7 @@ public final class MutationSender {
         .setSlot(slot.number)
         .setSequence(slot.next(lockedInode));
     if (!request.hasTime()) { // otherwise keep the timestamp that this mount has already exposed
-      request.setTime(scheduler.now());
+      request.setTime(clock.now());
     }
     MutationScopes.declareIfEmpty(request);
     Set<EntryName> removed = MutationScopes.removedNames(request);

@@ -40,6 +40,7 @@ final class SessionRpcClient {
 
   private final Scheduler scheduler;
   private final LeaderClient leaders;
+  private final ClusterClock clock;
   private final MountRoutingTable routes;
   private final MetaRequestMetrics requests;
   private final String fileSystem;
@@ -55,6 +56,7 @@ final class SessionRpcClient {
 
   SessionRpcClient(
       LeaderClient leaders,
+      ClusterClock clock,
       MountRoutingTable routes,
       MetaRequestMetrics requests,
       String fileSystem,
@@ -62,6 +64,7 @@ final class SessionRpcClient {
       MountState state) {
     this.scheduler = leaders.scheduler();
     this.leaders = leaders;
+    this.clock = clock;
     this.routes = routes;
     this.requests = requests;
     this.fileSystem = fileSystem;
@@ -195,6 +198,7 @@ final class SessionRpcClient {
                     .setInlineBlocks(true)
                     .setFollowsSplits(true)
                     .setWatchesSettings(isMain)
+                    .setClockOffsetMillis(clock.hostOffsetMillis())
                     .setCrashes(state.crashes())
                     .setUpgrades(state.upgrades()));
     Supplier<HeldJournal> held = journal;

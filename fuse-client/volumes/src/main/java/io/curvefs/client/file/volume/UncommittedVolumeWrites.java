@@ -270,7 +270,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     stamp++;
     earmarked += blocks;
     writtenEnd = Math.max(writtenEnd, at + length);
-    changed = store.scheduler().now();
+    changed = store.clock().now();
     mtime = changed;
     store.buffer().written(this);
     scheduler.onBuffered(buffered.count());
@@ -503,7 +503,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     if (committing || (buffered.isEmpty() && writtenEnd == 0)) {
       return false;
     }
-    changed = store.scheduler().now();
+    changed = store.clock().now();
     mtime = set.hasMtime() ? set.getMtime() : mtime;
     attributes.add(set.build());
     return true;

@@ -448,7 +448,7 @@ final class VolumeBlockCommitter {
       BlockRun end = last == null ? null : copyLastBlock(last, now.length(), from);
       long version = now.dataVersion();
       if (end != null) {
-        Timestamp time = store.scheduler().now();
+        Timestamp time = store.clock().now();
         List<BlockRun> added = List.of(end);
         CommitInput zeros =
             new CommitInput(added, now.length(), time, time, AttributesToCommit.NONE);

@@ -122,6 +122,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
             buffer,
             listener,
             scheduler,
+            client.clock(),
             background,
             transfers,
             readAhead,
@@ -151,7 +152,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
             blocks,
             isEnabled,
             new MountReadAhead(blocks, scheduler::nanoTime),
-            new VersionAdmission(() -> scheduler.now().getSeconds()),
+            new VersionAdmission(() -> store.clock().now().getSeconds()),
             scheduler::nanoTime);
     timer.scheduleWithFixedDelay(
         () -> {

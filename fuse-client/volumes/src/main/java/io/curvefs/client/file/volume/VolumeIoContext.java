@@ -5,6 +5,7 @@ import io.curvefs.client.file.FileDataListener;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.runtime.time.WallClock;
 import java.util.concurrent.Executor;
 import java.util.function.LongSupplier;
 
@@ -12,6 +13,7 @@ import java.util.function.LongSupplier;
  * The dependencies shared by all open files of a mount.
  *
  * @param pools finds the pool of reserved blocks for a file
+ * @param clock gives file times
  * @param background runs asynchronous work
  * @param transfers runs device writes in parallel; these otherwise block only on a lease in doubt,
  *     or to renew a write intent or block mapping that expired in the queue
@@ -27,6 +29,7 @@ record VolumeIoContext(
     DirtyMemoryLimiter buffer,
     FileDataListener listener,
     Scheduler scheduler,
+    WallClock clock,
     Executor background,
     Executor transfers,
     VolumeReadAheadCache readAhead,

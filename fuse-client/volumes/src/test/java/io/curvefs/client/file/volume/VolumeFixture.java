@@ -120,6 +120,7 @@ final class VolumeFixture implements AutoCloseable {
         new DirtyMemoryLimiter(pages, 48 << 20, Duration.ofSeconds(200)),
         new Deaf(),
         Scheduler.SYSTEM,
+        Scheduler.SYSTEM,
         background,
         transfers,
         readAhead,
