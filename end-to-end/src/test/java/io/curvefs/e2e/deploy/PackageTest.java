@@ -59,6 +59,7 @@ class PackageTest {
             "/share/curvefs/curvefs-hadoop.jar\n",
             "/licences/Apache-2.0\n",
             "/libexec/check-fuse.sh\n",
+            "/libexec/systemd-scope.sh\n",
             "/examples/shards/load.py\n");
   }
 

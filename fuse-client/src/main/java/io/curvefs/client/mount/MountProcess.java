@@ -107,10 +107,27 @@ public final class MountProcess implements AutoCloseable {
     close();
   }
 
-  /** Stops the mount on SIGTERM. The backlog stays in the write-back journal. */
+  /**
+   * Stops the mount on SIGTERM. The backlog stays in the journal only if a next mount is likely.
+   */
   public void stop() throws IOException, InterruptedException {
-    leaveBacklog.set(true);
+    if (ended.getCount() > 0 && data.backlog().staged().isPresent()) {
+      if (isLastMountOfHost()) {
+        log.info("uploading the write-back journal first, because this host may not return");
+      } else {
+        leaveBacklog.set(true);
+      }
+    }
     unmountAndClose();
+  }
+
+  /**
+   * Clouds erase the local disks of a host that stops. The CSI driver restarts its mounts by a
+   * handover, so it stops them only when it leaves the node, and its container has no systemd to
+   * ask.
+   */
+  private static boolean isLastMountOfHost() throws InterruptedException {
+    return System.getenv(CSI_VOLUME_VARIABLE) != null || SystemShutdown.isInProgress();
   }
 
   /** Whether the mount has ended, and all data that was ever written to it is committed. */
