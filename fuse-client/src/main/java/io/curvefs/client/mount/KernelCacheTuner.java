@@ -21,13 +21,6 @@ final class KernelCacheTuner {
    */
   private static final int READ_AHEAD_KIB = 512;
 
-  /**
-   * The mount's share of the host's dirty pages. With the default of 1 %, a mapped array is written
-   * back, and so uploaded, at each pass over it. One mount must not take them all, because this
-   * process has to write to local disks while it flushes.
-   */
-  private static final int DIRTY_PERCENT = 40;
-
   private KernelCacheTuner() {}
 
   /**
@@ -36,7 +29,11 @@ final class KernelCacheTuner {
    * @param device the mount's device, as MAJOR:MINOR
    */
   static void tune(String device, boolean readsAhead) {
-    set(device, "max_ratio", DIRTY_PERCENT);
+    try {
+      set(device, "max_ratio", DirtyPageShare.percent(Path.of("/proc")));
+    } catch (IOException e) {
+      log.debug("cannot read the host's limit for dirty pages: {}", e.toString());
+    }
     if (readsAhead) {
       set(device, "read_ahead_kb", READ_AHEAD_KIB);
     }
