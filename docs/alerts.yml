@@ -91,7 +91,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'File system {{ $labels.file_system }} has had no recorded backup for {{ $value | humanizeDuration }}'
-          description: "'curvefs cluster' shows why automatic backups fail. If they are off, run 'curvefs fs set NAME --backup-interval 1h'. After an upgrade, manual backups count only once you have run 'curvefs backup --hold FILE', and only if this version takes them. Both commands rule out a downgrade."
+          description: "'curvefs cluster' shows why automatic backups fail. If they are off, run 'curvefs fs set NAME --backup-interval 1h'."
 
       - alert: CurveFSUploadOverdue
         expr: max without (instance, server_id, version, pod) (curvefs_fs_pending_age_seconds) > 3600

@@ -42,11 +42,11 @@ tests:
           - exp_labels: {severity: warning, job: 'c', file_system: 'failing'}
             exp_annotations:
               summary: "File system failing has had no recorded backup for 3h 0m 0s"
-              description: "'curvefs cluster' shows why automatic backups fail. If they are off, run 'curvefs fs set NAME --backup-interval 1h'. After an upgrade, manual backups count only once you have run 'curvefs backup --hold FILE', and only if this version takes them. Both commands rule out a downgrade."
+              description: "'curvefs cluster' shows why automatic backups fail. If they are off, run 'curvefs fs set NAME --backup-interval 1h'."
           - exp_labels: {severity: warning, job: 'c', file_system: 'forgotten'}
             exp_annotations:
               summary: "File system forgotten has had no recorded backup for 3d 0h 0m 0s"
-              description: "'curvefs cluster' shows why automatic backups fail. If they are off, run 'curvefs fs set NAME --backup-interval 1h'. After an upgrade, manual backups count only once you have run 'curvefs backup --hold FILE', and only if this version takes them. Both commands rule out a downgrade."
+              description: "'curvefs cluster' shows why automatic backups fail. If they are off, run 'curvefs fs set NAME --backup-interval 1h'."
 
   - name: write-back data that is not uploaded
     interval: 1m

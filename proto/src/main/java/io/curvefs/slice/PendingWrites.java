@@ -16,11 +16,6 @@ import org.jspecify.annotations.Nullable;
  * acknowledged data that the file's committed length and extents do not include yet.
  */
 public final class PendingWrites {
-  /** The format version that pending marks need. */
-  public static final int FORMAT_VERSION = 9;
-
-  /** The format version that protects files which are written again. */
-  public static final int REWRITES_FORMAT_VERSION = 10;
 
   /** The most marks that a file can have. */
   public static final int MAX = 1024;

@@ -13,7 +13,6 @@ import java.util.function.BinaryOperator;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -22,7 +21,7 @@ import org.slf4j.LoggerFactory;
  * the keys and the modification times of these objects have a meaning:
  *
  * <pre>
- * &lt;uuid&gt;/clusters/&lt;cluster&gt;.heartbeat     written once, so that 0.4 revokes the right name
+ * &lt;uuid&gt;/clusters/&lt;cluster&gt;.heartbeat       written by earlier releases, and only read
  * &lt;uuid&gt;/clusters/&lt;cluster&gt;.&lt;n&gt;.heartbeat   rewritten periodically by that cluster
  * &lt;uuid&gt;/clusters/&lt;cluster&gt;.revoked       that cluster must not change the bucket any more
  * </pre>
@@ -87,9 +86,7 @@ public record BucketOwnership(ObjectStore store, String fsUuid, String cluster) 
 
   public void writeHeartbeat() throws ObjectStoreException {
     Map<String, Instant> objects = list();
-    if (!objects.containsKey(cluster + HEARTBEAT)) {
-      put(cluster + HEARTBEAT);
-    }
+
     NavigableMap<Long, Instant> own = new TreeMap<>();
     objects.forEach(
         (name, modified) -> {
@@ -104,27 +101,17 @@ public record BucketOwnership(ObjectStore store, String fsUuid, String cluster) 
       return;
     }
     long written = current.getValue().getEpochSecond();
-    // 0.4 takes a numbered key for a cluster, and ignores its heartbeats once it has revoked it.
-    if (written - current.getKey() >= KEY_SECONDS
-        || objects.containsKey(numberedRevocation(current.getKey()))
-        || !tryPut(numbered(current.getKey()))) {
+
+    if (written - current.getKey() >= KEY_SECONDS || !tryPut(numbered(current.getKey()))) {
+
       put(numbered(Math.max(written, current.getKey() + 1)));
       // Only lower numbers are deleted, so concurrent writers leave the highest key in place.
-      tryDelete(
-          own.keySet().stream()
-              .flatMap(number -> Stream.of(numbered(number), numberedRevocation(number)))
-              .filter(objects::containsKey)
-              .map(name -> prefix() + name)
-              .toList());
+      tryDelete(own.keySet().stream().map(number -> prefix() + numbered(number)).toList());
     }
   }
 
   private String numbered(long number) {
     return cluster + "." + number + HEARTBEAT;
-  }
-
-  private String numberedRevocation(long number) {
-    return cluster + "." + number + REVOKED;
   }
 
   /** Returns false if the store rejects the key, as it does at its limit of versions. */

@@ -33,10 +33,8 @@ class BucketOwnershipTest {
 
     assertThat(store.keys())
         .containsExactlyInAnyOrder(
-            FS_UUID + "/clusters/a.heartbeat",
             FS_UUID + "/clusters/a.0.heartbeat",
             FS_UUID + "/clusters/a.revoked",
-            FS_UUID + "/clusters/b.heartbeat",
             FS_UUID + "/clusters/b.0.heartbeat");
   }
 
@@ -48,7 +46,7 @@ class BucketOwnershipTest {
       old.writeHeartbeat();
 
       assertThat(next.otherOwners()).containsExactly(new ClusterHeartbeat("a", now));
-      assertThat(store.keys()).hasSize(2);
+      assertThat(store.keys()).hasSize(1);
       store.listAll("").stream()
           .filter(object -> object.modified().equals(now))
           .forEach(object -> versions.merge(object.key(), 1, Integer::sum));
@@ -67,7 +65,7 @@ class BucketOwnershipTest {
 
     new BucketOwnership(limited, FS_UUID, "a").writeHeartbeat();
 
-    assertThat(store.keys()).hasSize(2).isNotEqualTo(before);
+    assertThat(store.keys()).hasSize(1).isNotEqualTo(before);
     assertThat(next.otherOwners()).containsExactly(new ClusterHeartbeat("a", now));
   }
 
@@ -80,18 +78,11 @@ class BucketOwnershipTest {
     assertThat(old.status()).isEqualTo(BucketOwnership.Status.OWNER);
   }
 
-  /** Release 0.4 does not look at the heartbeats of a key that it has revoked. */
   @Test
-  void a_heartbeat_leaves_a_key_that_was_revoked() throws IOException {
-    old.renew();
-    old.renew();
-    String revoked = FS_UUID + "/clusters/a." + now.getEpochSecond();
-    assertThat(store.keys()).contains(revoked + ".heartbeat");
-    store.putAndWait(revoked + ".revoked", List.of(ByteBuffer.allocate(1)));
+  void a_heartbeat_of_an_earlier_release_names_an_owner() throws IOException {
+    store.putAndWait(FS_UUID + "/clusters/a.heartbeat", List.of(ByteBuffer.allocate(1)));
 
-    old.renew();
-
-    assertThat(store.keys()).hasSize(2).noneMatch(key -> key.startsWith(revoked));
+    assertThat(next.otherOwners()).containsExactly(new ClusterHeartbeat("a", now));
   }
 
   @Test

@@ -42,7 +42,7 @@ class BackupFailoverTest {
   /** Shortens the pages of rows, so that a small cluster has many, and counts them. */
   private static final class SmallPages implements RpcTransport {
     private final RpcTransport real;
-    boolean hasOldFollowers;
+    boolean hasRefusingFollowers;
     boolean hasSilentFollowers;
     int served;
     int inFlight;
@@ -60,7 +60,7 @@ class BackupFailoverTest {
     @Override
     public <T extends MessageLite> CompletableFuture<T> call(
         HostPort address, RpcMethod method, MessageLite request, Class<T> type, Duration timeout) {
-      if (hasOldFollowers && request instanceof BackupRequest backup && backup.hasStandby()) {
+      if (hasRefusingFollowers && request instanceof BackupRequest backup && backup.hasStandby()) {
         return RpcErrors.failedWith(ErrorCode.BAD_REQUEST, "not supported");
       }
       if (hasSilentFollowers && request instanceof BackupRequest backup && backup.hasStandby()) {
@@ -202,11 +202,11 @@ class BackupFailoverTest {
   }
 
   @Test
-  void followers_of_an_older_release_do_not_prevent_a_backup() {
+  void followers_that_refuse_a_standby_do_not_prevent_a_backup() {
     run(
         test -> {
           SmallPages rpc = new SmallPages(test.admin.transport());
-          rpc.hasOldFollowers = true;
+          rpc.hasRefusingFollowers = true;
           try (MetadataSnapshot view = take(test, rpc)) {
             assertThat(read(view, pages -> {})).hasSize(3);
           }

@@ -7,7 +7,6 @@ import io.curvefs.client.meta.namespace.NamespaceMutator;
 import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.simulation.SimulatedRaft.Uncommitted;
-import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Quota;
 import java.util.ArrayList;
@@ -29,7 +28,7 @@ class HardLinkQuotaTest {
         3,
         test -> {
           NamespaceMutator names = test.observer.namespace().mutator();
-          test.observer.meta().enableLinkLists();
+
           List<InodeId> trees = makeTrees(test);
           InodeId file = test.create(trees.get(0), "f", FileType.REGULAR);
           for (InodeId directory : List.of(trees.get(1), trees.get(2), InodeId.ROOT)) {
@@ -50,7 +49,6 @@ class HardLinkQuotaTest {
     ScriptedCluster.run(
         3,
         test -> {
-          test.observer.meta().enableLinkLists();
           List<InodeId> trees = makeTrees(test);
           Random random = new Random(1);
           for (int round = 0; round < 20; round++) {
@@ -73,27 +71,17 @@ class HardLinkQuotaTest {
         });
   }
 
-  /** A metaserver of release 0.8 would not maintain a list, and so differ from the others. */
   @Test
-  void links_are_listed_only_after_the_first_one_between_quotas_has_raised_the_format() {
+  void a_file_moves_to_the_quota_of_its_remaining_link() {
     ScriptedCluster.run(
         3,
         test -> {
           NamespaceMutator names = test.observer.namespace().mutator();
           List<InodeId> trees = makeTrees(test);
           InodeId file = test.create(trees.get(0), "f", FileType.REGULAR);
-          InodeId other = test.create(trees.get(1), "g", FileType.REGULAR);
-          names.link(other, trees.get(1), name("h"));
-          assertThat(test.cluster.tables().cluster().getFormatVersion()).isLessThan(12);
-          NamespaceRows rows =
-              new NamespaceRows(
-                  test.cluster.rows(test.observer.meta().groupOf(other)),
-                  test.observer.meta().fileSystem().getId());
-          assertThat(rows.inode(other).getExtras().hasLinks()).isFalse();
 
           names.link(file, trees.get(1), name("f"));
 
-          assertThat(test.cluster.tables().cluster().getFormatVersion()).isEqualTo(12);
           assertThat(settledQuotas(test, file)).containsExactly(trees.get(0).value());
           names.unlink(trees.get(0), name("f"));
           assertThat(settledQuotas(test, file)).containsExactly(trees.get(1).value());

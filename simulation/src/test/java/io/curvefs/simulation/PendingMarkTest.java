@@ -1,16 +1,12 @@
 package io.curvefs.simulation;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.caller.TreeServices;
-import io.curvefs.client.meta.session.RpcFutures;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.writeback.RestoreAfterLossJob;
-import io.curvefs.error.ErrorCode;
-import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.simulation.EntryHook.Step;
@@ -18,16 +14,11 @@ import io.curvefs.metaserver.simulation.SimulatedRaft.Uncommitted;
 import io.curvefs.proto.AwaitUploads;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.FileType;
-import io.curvefs.proto.GetContents;
 import io.curvefs.proto.HeldJournal;
 import io.curvefs.proto.JournalMark;
 import io.curvefs.proto.MarkPending;
-import io.curvefs.proto.Open;
 import io.curvefs.proto.ReadReply;
-import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.StagedBlocks;
-import io.curvefs.runtime.rpc.Deadline;
-import io.curvefs.runtime.rpc.RpcMethod;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -118,31 +109,6 @@ class PendingMarkTest {
         test.pause(Duration.ofMillis(300));
       }
     }
-
-    /** Sends a request as release 0.5 does. */
-    CompletableFuture<ReadReply> readAsOlderMount(ReadRequest.Builder request) throws Exception {
-      request
-          .getTargetBuilder()
-          .setGroup(group.value())
-          .setFileSystem(test.observer.meta().fileSystem().getId())
-          .setSession(test.observer.meta().session().value());
-      Deadline deadline = Deadline.in(test.simulation.driver(), Duration.ofMinutes(1));
-      return test.admin
-          .leaders()
-          .call(group, RpcMethod.READ, request.build(), ReadReply.class, deadline);
-    }
-
-    CompletableFuture<ReadReply> openAsOlderMount() throws Exception {
-      return readAsOlderMount(
-          ReadRequest.newBuilder().setOpen(Open.newBuilder().setInode(file.value()).setNumber(1)));
-    }
-
-    void assertFails(CompletableFuture<ReadReply> reply, ErrorCode code) {
-      assertThatThrownBy(() -> RpcFutures.await(test.simulation.driver(), reply))
-          .hasMessageContaining("writer:/mnt")
-          .isInstanceOfSatisfying(
-              ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(code));
-    }
   }
 
   @Test
@@ -208,30 +174,6 @@ class PendingMarkTest {
           assertThat(hosts.isLost()).isTrue();
           test.cluster.network().heal();
           test.until("the mount opens another session", () -> !hosts.isLost());
-        });
-  }
-
-  @Test
-  void an_older_mount_waits_for_the_upload_and_fails_after_a_loss() {
-    ScriptedCluster.run(
-        1,
-        test -> {
-          Hosts hosts = new Hosts(test);
-          hosts.mark(1);
-          CompletableFuture<ReadReply> open = hosts.openAsOlderMount();
-          hosts.assertFails(
-              hosts.readAsOlderMount(
-                  ReadRequest.newBuilder()
-                      .setGetContents(GetContents.newBuilder().addIds(hosts.file.value()))),
-              ErrorCode.EBUSY);
-          test.pause(Duration.ofSeconds(10));
-          assertThat(open).isNotDone();
-          hosts.commit(1);
-          assertThat(test.await(open).getInodes(0).getLength()).isOne();
-
-          hosts.mark(2);
-          test.isolate(hosts.writer.process());
-          hosts.assertFails(hosts.openAsOlderMount(), ErrorCode.EIO);
         });
   }
 

@@ -135,7 +135,7 @@ final class RewriteWorkload implements Workload {
       try {
         if (hasLeft) {
           check(scenario.dataMount(mount));
-        } else if (mount.meta().pendingWrites().hasFormat10()) {
+        } else {
           save(scenario.dataMount(mount));
         }
       } catch (IOException e) {

@@ -8,6 +8,7 @@ import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.auth.TokenSource;
 import io.curvefs.runtime.rpc.Network;
+import io.curvefs.runtime.rpc.ProtocolVersion;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.time.Duration;
@@ -46,7 +47,9 @@ public record SimulatedMount(
   public static SimulatedMount connect(
       SimulatedCluster cluster, String fileSystem, SimulatedProcess process, MetaOptions options)
       throws ErrorCodeException {
-    return connect(cluster, fileSystem, process, options, cluster.network().of(process));
+    // Half of the hosts send no protocol number, as mounts of the previous release do.
+    int protocol = process.name().hashCode() % 2 == 0 ? ProtocolVersion.CURRENT : 0;
+    return connect(cluster, fileSystem, process, options, cluster.network().of(process, protocol));
   }
 
   static SimulatedMount connect(

@@ -44,21 +44,12 @@ import picocli.CommandLine.Parameters;
     })
 public final class BackupCommand extends MetaServerRequestCommand {
   private static final int BUFFER_BYTES = 1 << 20;
-  private static final int FORMAT_WITH_HOLDS = 7;
 
   @Parameters(
       index = "0",
       paramLabel = "FILE",
       description = "Backup file. Keep it on a disk that the metaservers do not use.")
   private Path file;
-
-  @Option(
-      names = "--hold",
-      description =
-          "Keep the backup's objects when their files are deleted or overwritten. This is"
-              + " automatic from format version 7 on. The option raises an older cluster to that"
-              + " version, which rules out a downgrade.")
-  private boolean raiseFormat;
 
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
@@ -69,13 +60,11 @@ public final class BackupCommand extends MetaServerRequestCommand {
   public Integer call() throws IOException {
     try (AtomicFileReplacement whole = new AtomicFileReplacement(file)) {
       BackupSummary saved;
-      boolean isProtected;
+
       try (AdminClient client = connect()) {
-        List<FileSystem> inBuckets = fileSystemsInBuckets(client);
-        isProtected = inBuckets.isEmpty() || mayHold(client);
-        saved = backUp(client, isProtected ? inBuckets : List.of(), whole);
+        saved = backUp(client, fileSystemsInBuckets(client), whole);
       }
-      printSummary(whole.target(), saved, isProtected);
+      printSummary(whole.target(), saved);
       if (CompressionFormat.ofName(file).isPresent()) {
         System.err.println("curvefs: warning: " + file + " is not compressed, despite its name");
       }
@@ -88,12 +77,6 @@ public final class BackupCommand extends MetaServerRequestCommand {
         .map(FileSystemStatus::getFileSystem)
         .filter(one -> !one.hasVolumeStorage() && UnownedBucketMarker.of(one) == null)
         .toList();
-  }
-
-  /** Admins back up during an upgrade so that they can go back, which a new format prevents. */
-  private boolean mayHold(AdminClient client) throws IOException {
-    return raiseFormat
-        || client.route("", AdminClient.DEFAULT_TIMEOUT).getFormatVersion() >= FORMAT_WITH_HOLDS;
   }
 
   private static BackupSummary backUp(
@@ -138,7 +121,7 @@ public final class BackupCommand extends MetaServerRequestCommand {
     }
   }
 
-  private void printSummary(Path target, BackupSummary saved, boolean isProtected) {
+  private void printSummary(Path target, BackupSummary saved) {
     String cluster = saved.header.getClusterUuid();
     if (json) {
       JsonObject described = new JsonObject();
@@ -148,18 +131,13 @@ public final class BackupCommand extends MetaServerRequestCommand {
       described.put("cluster", cluster);
       described.put("time", TimeFormat.instant(saved.header.getTime()).toString());
       described.put("held_millis", saved.heldMillis);
-      described.put("objects_protected", isProtected);
+      described.put("objects_protected", true);
       JsonOutput.print(described);
     } else if (TerminalDetector.isStdoutTerminal()) {
       System.out.printf(
           "backup %s contains the metadata of cluster %s: %d rows, %s; writes were paused"
               + " for %d ms%n",
           target, cluster, saved.rows, ByteSize.text(saved.bytes), saved.heldMillis);
-      if (!isProtected) {
-        System.out.println(
-            "it cannot restore files that are deleted or overwritten later: once all metaservers"
-                + " are upgraded and you will not downgrade, back up with --hold");
-      }
     }
   }
 }

@@ -63,8 +63,7 @@ final class BalanceConfigCommand extends MetaServerRequestCommand {
       names = "--auto-split",
       paramLabel = "on|off",
       description =
-          "Split Raft groups without a command when that evens out the load. After the first"
-              + " split, the cluster cannot return to release 0.8. Default: off")
+          "Split Raft groups without a command when that evens out the load. Default: off")
   private @Nullable OnOff autoSplit;
 
   @Option(names = "--json", description = "Print JSON.")

@@ -57,12 +57,6 @@ final class BalancePlanCommand extends BalanceCommand.BalanceViewCommand {
     return server.hasInodesPlanned() ? server.getInodesPlanned() : server.getInodes();
   }
 
-  static String formatWarning(BalanceReply reply) {
-    return ("the first split raises the cluster to format version %d, after which it cannot return"
-            + " to release 0.8")
-        .formatted(reply.getSplitFormatVersion());
-  }
-
   @Override
   void print(BalanceReply reply) {
     System.out.print(text(reply));
@@ -75,9 +69,7 @@ final class BalancePlanCommand extends BalanceCommand.BalanceViewCommand {
       lines.add(servers(reply.getServersList()).toString());
       lines.add(gains(reply).toString());
     }
-    if (reply.getSplitFormatVersion() != 0) {
-      lines.add(formatWarning(reply) + ": 'curvefs balance run --no-split' avoids that");
-    }
+
     lines.addAll(reply.getObstaclesList());
     lines.addAll(reply.getWarningsList());
     lines.add(new BalanceSummary(reply).text());
@@ -154,10 +146,6 @@ final class BalancePlanCommand extends BalanceCommand.BalanceViewCommand {
         .with("spread_planned", BalanceSummary.spread(servers, ServerBalance::getOperationsPlanned))
         .with("spreads", MEASURES.stream().map(measure -> toJson(reply, measure)).toList())
         .with("groups_planned", reply.getGroupsPlanned())
-        .withIf(
-            reply.getSplitFormatVersion() != 0,
-            "planned_format_version",
-            reply.getSplitFormatVersion())
         .with("obstacles", reply.getObstaclesList())
         .with("warnings", reply.getWarningsList())
         .with("servers", servers.stream().map(BalancePlanCommand::toJson).toList());

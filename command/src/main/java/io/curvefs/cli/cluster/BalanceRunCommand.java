@@ -79,9 +79,7 @@ final class BalanceRunCommand extends MetaServerRequestCommand {
     BalanceReply reply =
         BalanceCommand.send(
             client, BalanceRequest.newBuilder().setKind(kind).setMaySplit(!noSplit));
-    if (reply.getRunning() && reply.getSplitFormatVersion() != 0) {
-      note(BalancePlanCommand.formatWarning(reply));
-    }
+
     reply.getDeviationsList().forEach(this::note);
     reply.getObstaclesList().forEach(this::note);
     return reply;

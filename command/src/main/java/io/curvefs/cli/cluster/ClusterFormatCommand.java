@@ -4,7 +4,6 @@ import io.curvefs.admin.cluster.ClusterStatusFormatter;
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;
-import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
 import io.curvefs.proto.BalanceLimits;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Routing;
@@ -19,9 +18,9 @@ import picocli.CommandLine.Option;
     name = "format-version",
     description = {
       "Show the format version, or hold it back during an upgrade.",
-      "The first use of a new feature raises the format version, after which older releases"
-          + " cannot open the metadata. To keep a downgrade possible, set a hold before you"
-          + " restart the metaservers."
+      "A release can raise the format version once all metaservers run it, after which the"
+          + " previous release cannot open the metadata. To keep a downgrade possible, set a hold"
+          + " before you restart the metaservers."
     })
 final class ClusterFormatCommand extends MetaServerRequestCommand {
   @Option(
@@ -45,8 +44,8 @@ final class ClusterFormatCommand extends MetaServerRequestCommand {
     try (AdminClient client = connect()) {
       BalanceLimits.Builder wanted = BalanceLimits.newBuilder();
       if (hold != null) {
-        // An older coordinator stores the hold without checking it.
-        FormatVersionGate.requireValidHold(hold, routing(client).getFormatVersion());
+        // A coordinator of the previous release would accept a lower hold.
+        FormatHold.requireValid(hold, routing(client).getFormatVersion());
         wanted.setFormatHold(hold);
       } else if (release) {
         wanted.setFormatHold(0);
@@ -59,10 +58,6 @@ final class ClusterFormatCommand extends MetaServerRequestCommand {
         JsonOutput.print(ClusterStatusFormatter.toJson(format));
       } else {
         System.out.println(ClusterStatusFormatter.line(format));
-      }
-      if (routing.getFormatHold() != limit) {
-        System.err.println(
-            "curvefs: the hold takes effect with the upgrade: until then, the metaservers can still raise the version to the newest of their own release");
       }
     }
     return 0;

@@ -24,7 +24,6 @@ import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.client.process.ShutdownCloser;
 import io.curvefs.metaserver.backup.MetadataSnapshot;
 import io.curvefs.metaserver.state.NamespaceRows;
-import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.proto.BackupHeader;
@@ -168,9 +167,8 @@ public final class DumpCommand extends FileSystemArgumentCommand {
     DumpInlineBlocks.upload(
         rows, new UncachedMetadataReader(new SessionlessFileSystemReader(client, name)));
     NamespaceRows tree = rows.resolveTransactions();
-    boolean hasPendingMarks =
-        !tree.view().scan(RowKeys.pendingWrites(tree.fileSystem()), null, 1).isEmpty();
-    DumpWriter writer = new DumpWriter(out, header, hasPendingMarks);
+
+    DumpWriter writer = new DumpWriter(out, header);
     UnuploadedFiles unuploaded = new UnuploadedFiles();
     CheckedDump.EntryConsumer lines =
         entry -> {

@@ -77,9 +77,7 @@ final class VolumeDefragCommand extends FileSystemArgumentCommand {
       RegisteredVolumeOpener volumes = new RegisteredVolumeOpener(meta);
       try (ShutdownCloser closer = new ShutdownCloser()) { // or Ctrl-C would leave space held
         VolumeDefragmenter mover =
-            closer.add(
-                VolumeDefragmenter.open(
-                    namespace, meta, volumes.forWriting(), volumes.numbers(), limit));
+            closer.add(VolumeDefragmenter.open(namespace, meta, volumes, volumes.numbers(), limit));
         DefragReport report = new DefragReport(name, defragmenter.survey());
         report.ended(defragment(defragmenter, mover, report));
         report.print(json);

@@ -31,9 +31,7 @@ public final class VolumeFsCreateOptions {
       description = {
         "How long freed space is quarantined before reuse. I/O fails if a volume is unresponsive"
             + " for a quarter of this period.",
-        "Default: 180; 60 if all volumes are plain files. On a cluster that cannot use format"
-            + " version 11, it must be at least 1.5 times the longest delay of a write, and"
-            + " the default grows with the --timeout of curve-nbd."
+        "Default: 180; 60 if all volumes are plain files."
       })
   @Nullable Integer quarantineSeconds;
 

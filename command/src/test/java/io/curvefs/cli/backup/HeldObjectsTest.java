@@ -13,17 +13,12 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Set;
-import java.util.stream.Stream;
-import org.junit.jupiter.api.MethodOrderer;
-import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.TestMethodOrder;
 import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
 
 /** What 'curvefs backup' holds in a running cluster, and how the space returns. */
-@TestMethodOrder(MethodOrderer.OrderAnnotation.class)
 @Tag("extended")
 class HeldObjectsTest extends InspectionFixture {
   private static final int BYTES = 100_000;
@@ -31,14 +26,7 @@ class HeldObjectsTest extends InspectionFixture {
   @TempDir Path scratch;
 
   @Test
-  @Order(1) // the other tests raise the cluster's format
-  void a_backup_raises_the_format_only_on_request() throws IOException {
-    backUp();
-    assertThat(reads.reader().latestRouting().getFormatVersion()).isZero();
-    assertThat(isBackupProtected()).isFalse();
-
-    backUp("--hold");
-    assertThat(reads.reader().latestRouting().getFormatVersion()).isEqualTo(7);
+  void a_backup_reports_that_its_objects_are_protected() {
     assertThat(isBackupProtected()).isTrue();
   }
 
@@ -46,7 +34,7 @@ class HeldObjectsTest extends InspectionFixture {
   void a_checkpoint_stays_until_the_next_backup_and_later_data_does_not() throws IOException {
     InodeId file = write(root, "checkpoint", random(1, BLOCK + BYTES));
     List<String> backedUp = keysOf(file);
-    backUp("--hold");
+    backUp();
     overwrite(file, 0, random(2, BYTES));
     removeForGood(root, "checkpoint");
 
@@ -68,7 +56,7 @@ class HeldObjectsTest extends InspectionFixture {
     mountAnew();
     leak(1);
     age();
-    backUp("--hold");
+    backUp();
 
     new LeakedObjectSweep(
             meddled(
@@ -92,7 +80,7 @@ class HeldObjectsTest extends InspectionFixture {
   @Test
   void the_limit_ends_a_hold() throws IOException {
     write(root, "file", random(1, BYTES));
-    backUp("--hold");
+    backUp();
     removeForGood(root, "file");
     assertThat(stored()).hasSize(1);
 
@@ -102,11 +90,8 @@ class HeldObjectsTest extends InspectionFixture {
     assertThat(info().get("hold_limit_seconds").asInt()).isEqualTo(1);
   }
 
-  private void backUp(String... options) {
-    Said result =
-        curvefs(
-            Stream.concat(Stream.of("backup", scratch.resolve("backup")), Stream.of(options))
-                .toArray());
+  private void backUp() {
+    Said result = curvefs("backup", scratch.resolve("backup"));
     assertThat(result.err()).isEmpty();
     assertThat(result.exit()).isZero();
   }

@@ -152,7 +152,7 @@ class BalanceCommandTest {
   }
 
   @Test
-  void a_plan_shows_its_splits_their_gain_and_their_consequence() {
+  void a_plan_shows_its_splits_and_their_gain() {
     BalanceReply reply =
         BalanceReply.newBuilder()
             .addPlanned(
@@ -171,7 +171,6 @@ class BalanceCommandTest {
             .addServers(server(2, 100, 500))
             .addWithoutSplits(server(1, 900, 750))
             .addWithoutSplits(server(2, 100, 250))
-            .setSplitFormatVersion(12)
             .addObstacles("cannot split group 2: it is on volumes")
             .build();
 
@@ -180,7 +179,7 @@ class BalanceCommandTest {
         .containsPattern("create +6 +1,2")
         .containsPattern("1 +900 -> 500 +90% -> 50%")
         .containsPattern("INODES +1.80 +1.00 +1.50")
-        .contains("format version 12", "--no-split", "cannot split group 2")
+        .contains("cannot split group 2")
         .endsWith("1.80 times the mean inodes; 'curvefs balance run' would take 2 steps\n");
   }
 
@@ -291,7 +290,7 @@ class BalanceCommandTest {
       }
       String meta = "--meta=" + grown.addresses().get(0);
       assertThat(InspectionFixture.run("balance", "plan", meta).out())
-          .contains("split ", "WITHOUT SPLITS", "format version 12");
+          .contains("split ", "WITHOUT SPLITS");
 
       Said run = InspectionFixture.run("balance", "run", "--wait", meta);
       if (run.err().contains("has not taken over")) { // a transfer can time out

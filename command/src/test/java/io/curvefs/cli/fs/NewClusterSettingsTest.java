@@ -12,6 +12,7 @@ import io.curvefs.proto.HelloReply;
 import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.ConnectionAcceptor;
 import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.ProtocolVersion;
 import io.curvefs.runtime.rpc.RpcHandler;
 import io.curvefs.runtime.rpc.RpcServer;
 import java.io.ByteArrayOutputStream;
@@ -35,7 +36,12 @@ class NewClusterSettingsTest {
 
   @BeforeEach
   void start() throws IOException {
-    state.getRoutingBuilder().addGroupsBuilder().setId(1).addAllServers(List.of(1, 2, 3));
+    state
+        .getRoutingBuilder()
+        .setProtocol(ProtocolVersion.CURRENT)
+        .addGroupsBuilder()
+        .setId(1)
+        .addAllServers(List.of(1, 2, 3));
     state.addFileSystemsBuilder();
     RpcHandler handler =
         (method, request, deadline) ->

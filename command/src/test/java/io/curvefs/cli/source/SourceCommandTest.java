@@ -27,7 +27,6 @@ import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.slice.ImportedFiles;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Set;
@@ -309,7 +308,6 @@ class SourceCommandTest extends InspectionFixture {
     ReadReply before = mount.meta.reads().chunks(file, 0, 1);
     Path backup = directory.resolve("night.backup");
     assertThat(curvefs("backup", backup).exit()).isZero();
-    assertThat(Files.readAllBytes(backup)[11]).as("format version").isEqualTo((byte) 2);
 
     assertThat(run("restore", backup, "--data-dir", directory.resolve("server-1")).exit()).isZero();
 

@@ -226,7 +226,6 @@ class SourceMoveTest extends InspectionFixture {
     succeeds("dump", fileSystem, dump);
     assertThat(Files.readString(dump))
         .contains(
-            "\"version\":5",
             "\"former_locations\":[{\"bucket\":\"datasets\",\"endpoint\":\""
                 + first.endpoint()
                 + "\"}]");

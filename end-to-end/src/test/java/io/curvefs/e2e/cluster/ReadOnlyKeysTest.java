@@ -9,7 +9,6 @@ import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
 import io.curvefs.e2e.fixture.Warmup;
-import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.objectstore.testing.LoggedS3Request;
 import io.curvefs.objectstore.testing.MemoryS3Server;
 import java.io.IOException;
@@ -17,28 +16,15 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.function.Predicate;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
-import org.rocksdb.Options;
-import org.rocksdb.RocksDB;
-import org.rocksdb.RocksDBException;
 
-/** Has its own cluster, because read-only keys raise the format version permanently. */
 @Timeout(300)
 @Tag("extended")
 class ReadOnlyKeysTest {
   private static final Duration TIMEOUT = Duration.ofSeconds(60);
-
-  /**
-   * Loads RocksDB as a metaserver does, because other tests in this JVM check how it was loaded.
-   */
-  @BeforeAll
-  static void loadRocksDb() throws ClassNotFoundException {
-    Class.forName(SharedRocksDbMemory.class.getName());
-  }
 
   @Test
   void a_read_only_token_works_with_keys_that_cannot_write(@TempDir Path directory)
@@ -63,8 +49,6 @@ class ReadOnlyKeysTest {
       assertThat(cluster.members("token", "create", "--read-only").ok().err())
           .contains("receives the write keys of 'train'");
 
-      awaitFormatVersion(cluster, 4);
-
       s3.denyWrites();
       s3.clearRequests();
       cluster
@@ -83,7 +67,6 @@ class ReadOnlyKeysTest {
 
       assertThat(s3.requests()).extracting(LoggedS3Request::accessKey).containsOnly("reader");
       assertThat(s3.writeRequests()).isEmpty();
-      awaitFormatVersion(cluster, 6);
 
       cluster.createFileSystem(Storage.BUCKET, "keyless", "--read-only-access-key=");
       assertThat(cluster.members("token", "create", "--fs=keyless", "--read-only").ok().err())
@@ -105,21 +88,5 @@ class ReadOnlyKeysTest {
 
       assertThat(reading.counted(discards)).isZero();
     }
-  }
-
-  /** Waits until the running metaserver has recorded a version in its Raft log store. */
-  private static void awaitFormatVersion(Cluster cluster, int version) {
-    String directory = cluster.dataDirectory(1).resolve("groups/log").toString();
-    Await.until(
-        "format version " + version,
-        TIMEOUT,
-        () -> {
-          try (Options options = new Options();
-              RocksDB logs = RocksDB.openReadOnly(options, directory)) {
-            return logs.get(new byte[5])[0] == version; // RaftLogKeys.format
-          } catch (RocksDBException e) {
-            return false; // the server has just replaced a file
-          }
-        });
   }
 }

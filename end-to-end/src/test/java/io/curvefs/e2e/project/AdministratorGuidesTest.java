@@ -97,7 +97,6 @@ class AdministratorGuidesTest {
         .page(PAGES + "upgrading.md")
         .runElsewhere(block("upgrading.md", "apt-get"), TRIAL, "apt-get install -y ./newer.deb")
         .page(PAGES + "upgrading-older.md")
-        // Volumes raise the format version above the one that upgrading.md holds.
         .page(PAGES + "volumes.md")
         .untested(block("volumes.md", "curve-nbd map"))
         .then("echo hot | sudo tee /mnt/fast/hot/file; sudo curvefs umount /mnt/fast");

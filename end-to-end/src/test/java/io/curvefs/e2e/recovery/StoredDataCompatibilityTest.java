@@ -117,9 +117,7 @@ class StoredDataCompatibilityTest {
         if (!WITHOUT_FORMAT_10.contains(release)) {
           checkUploadedJournalAndOverwrittenContent();
           checkFormatHoldAndS3Client(
-              WITHOUT_FORMAT_11.contains(release)
-                  ? 10
-                  : release.equals(LAST_WITHOUT_FORMAT_12) ? 11 : 12);
+              !WITHOUT_FORMAT_11.contains(release) && !release.equals(LAST_WITHOUT_FORMAT_12));
         }
         if (!WITHOUT_FORMAT_11.contains(release)) {
           checkWriteIntentsAndHeldSpace();
@@ -271,9 +269,11 @@ class StoredDataCompatibilityTest {
     }
   }
 
-  private void checkFormatHoldAndS3Client(int hold) {
-    assertThat(asAdmin("cluster", "format-version", "--json"))
-        .containsIgnoringWhitespaces("\"format_hold\":" + hold);
+  /** The samples hold their own format version, and the start lifts a hold below 12. */
+  private void checkFormatHoldAndS3Client(boolean isHeld) {
+    JsonNode format = JsonMapper.shared().readTree(asAdmin("cluster", "format-version", "--json"));
+    assertThat(format.path("format_version").asInt()).isEqualTo(12);
+    assertThat(format.has("format_hold")).isEqualTo(isHeld);
     assertThat(asAdmin("fs", "info", "sdk", "--json"))
         .containsIgnoringWhitespaces("\"s3_client\":\"sdk\"");
   }

@@ -63,7 +63,7 @@ final class VolumeDataPath implements DataPath {
         new VolumeFileIoProvider(
             namespace,
             meta,
-            options.readOnly() ? volumes : volumes.forWriting(),
+            volumes,
             HostIdentity.local(),
             writeBuffer,
             COMMIT_AGE,

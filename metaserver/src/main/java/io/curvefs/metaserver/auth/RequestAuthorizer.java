@@ -72,8 +72,7 @@ public record RequestAuthorizer(
   static ErrorCodeException authenticationRequired() {
     return new ErrorCodeException(
         ErrorCode.NO_TOKEN,
-        "authentication required: create a token ('curvefs cluster token create'), and"
-            + " upgrade clients that do not support tokens");
+        "authentication required: create a token ('curvefs cluster token create')");
   }
 
   private static ErrorCodeException readOnlyError(Grant grant) {

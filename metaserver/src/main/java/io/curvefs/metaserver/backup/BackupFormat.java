@@ -2,6 +2,7 @@ package io.curvefs.metaserver.backup;
 
 import io.curvefs.proto.BackupHeader;
 import io.curvefs.runtime.io.Checksums;
+import io.curvefs.slice.FormatVersion;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 
@@ -11,33 +12,15 @@ import java.nio.charset.StandardCharsets;
  * big-endian.
  */
 final class BackupFormat {
-  static final int VERSION = 1;
-
   /**
-   * The same layout, for a cluster with import sources, which earlier versions must not restore.
+   * All versions have the same layout. A later one keeps earlier releases from restoring its rows.
    */
-  static final int VERSION_IMPORTS = 2;
+  static final int VERSION_MIN = 1;
 
-  /** The same layout, for a cluster with format version 6. */
-  static final int VERSION_FORMAT_6 = 3;
+  /** The version is this much lower than the cluster's format version. */
+  private static final int VERSION_OFFSET = 3;
 
-  /** The same layout, for a cluster with format version 7. */
-  static final int VERSION_FORMAT_7 = 4;
-
-  /** The same layout, for a cluster with format version 8. */
-  static final int VERSION_FORMAT_8 = 5;
-
-  /** The same layout, for a cluster with format version 9. */
-  static final int VERSION_FORMAT_9 = 6;
-
-  /** The same layout, for a cluster with format version 10. */
-  static final int VERSION_FORMAT_10 = 7;
-
-  /** The same layout, for a cluster with format version 11. */
-  static final int VERSION_FORMAT_11 = 8;
-
-  /** The same layout, for a cluster with format version 12. */
-  static final int VERSION_MAX = 9;
+  static final int VERSION_MAX = FormatVersion.CURRENT - VERSION_OFFSET;
 
   /** Maximum frame size; large enough for a metaserver response. */
   static final int FRAME_BYTES_MAX = 64 << 20;
@@ -50,21 +33,9 @@ final class BackupFormat {
 
   private BackupFormat() {}
 
-  /** Returns the lowest version that keeps builds from restoring rows that they would misuse. */
+  /** Returns the version to write, which the previous release can restore under a hold. */
   static int versionFor(BackupHeader header) {
-    if (header.getFormatVersion() >= 12) {
-      return VERSION_MAX;
-    }
-    if (header.getFormatVersion() >= 10) {
-      return header.getFormatVersion() == 10 ? VERSION_FORMAT_10 : VERSION_FORMAT_11;
-    }
-    if (header.getFormatVersion() >= 8) {
-      return header.getFormatVersion() == 8 ? VERSION_FORMAT_8 : VERSION_FORMAT_9;
-    }
-    if (header.getFormatVersion() >= 6) {
-      return header.getFormatVersion() == 6 ? VERSION_FORMAT_6 : VERSION_FORMAT_7;
-    }
-    return header.getImports() ? VERSION_IMPORTS : VERSION;
+    return Math.max(header.getFormatVersion(), FormatVersion.PREVIOUS) - VERSION_OFFSET;
   }
 
   static byte[] fileHeader(int version) {

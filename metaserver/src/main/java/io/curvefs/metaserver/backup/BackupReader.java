@@ -33,7 +33,7 @@ public final class BackupReader {
       throw new IOException(name + " is not a backup written by 'curvefs backup'");
     }
     int version = BackupFormat.versionOf(start);
-    if (version < BackupFormat.VERSION || version > BackupFormat.VERSION_MAX) {
+    if (version < BackupFormat.VERSION_MIN || version > BackupFormat.VERSION_MAX) {
       throw new IOException(
           ("%s is a backup in format %d, but this curvefs reads formats up to %d: use the version"
                   + " that wrote it, or a newer one")

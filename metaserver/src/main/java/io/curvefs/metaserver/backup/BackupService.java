@@ -104,7 +104,7 @@ public final class BackupService implements AutoCloseable {
         case READ -> {
           GroupView view = find(key);
           BackupRead read = request.getRead();
-          yield submit(view, rows -> view.oldDumps.filter(read, GroupView.page(rows, read)));
+          yield submit(view, rows -> GroupView.page(rows, read));
         }
         case RESOLVE -> {
           GroupView view = find(key);

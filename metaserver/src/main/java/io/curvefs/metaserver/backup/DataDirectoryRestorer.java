@@ -2,7 +2,6 @@ package io.curvefs.metaserver.backup;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.id.RaftGroupId;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.hold.RestoredHolds;
 import io.curvefs.metaserver.raft.InitialSnapshotWriter;
 import io.curvefs.metaserver.state.InodeNumbering;
@@ -56,7 +55,7 @@ public final class DataDirectoryRestorer {
 
   /** The format is the backup's version, so that earlier builds do not start from a newer one. */
   private static final List<String> KNOWN_FORMATS =
-      IntStream.rangeClosed(BackupFormat.VERSION, BackupFormat.VERSION_MAX)
+      IntStream.rangeClosed(BackupFormat.VERSION_MIN, BackupFormat.VERSION_MAX)
           .mapToObj(Integer::toString)
           .toList();
 
@@ -304,9 +303,8 @@ public final class DataDirectoryRestorer {
 
   /**
    * Gives every group a replica on each server; only the coordinator has rows that describe groups.
-   * The servers are registered immediately, so that groups can use this version's features without
-   * waiting for the last server to start. Those features prevent version numbers and session ids
-   * from being reused.
+   * The servers are registered immediately, so that groups can start without waiting for the last
+   * server.
    */
   private static void setMembers(ReplicaRowStore store, SortedMap<Integer, HostPort> servers) {
     WriteSet changes = new WriteSet(store);
@@ -317,11 +315,7 @@ public final class DataDirectoryRestorer {
           (id, raft) ->
               changes.put(
                   RowKeys.server(id),
-                  ServerInfo.newBuilder()
-                      .setId(id)
-                      .setHost(raft.host())
-                      .setPort(raft.port() - 1)
-                      .setFeatures(ServerFeatures.CURRENT)));
+                  ServerInfo.newBuilder().setId(id).setHost(raft.host()).setPort(raft.port() - 1)));
     }
     store.write(changes);
   }

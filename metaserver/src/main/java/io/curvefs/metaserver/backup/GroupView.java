@@ -53,8 +53,6 @@ final class GroupView {
   /** Completes once the rows are frozen. */
   final CompletableFuture<BackupReply> frozen = new CompletableFuture<>();
 
-  final OldDumpGuard oldDumps = new OldDumpGuard();
-
   private final RaftGroupReplica<?> raft;
   private final LongSupplier nanoTime;
 
@@ -258,8 +256,7 @@ final class GroupView {
         }
       }
     }
-    MovedSourceGuard.check(read, reply.getRowsList());
-    PendingWriteGuard.check(read, reply.getRowsList());
+
     return reply.setLast(room > 0).build();
   }
 

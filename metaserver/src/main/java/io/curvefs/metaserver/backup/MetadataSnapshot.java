@@ -19,9 +19,6 @@ import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Decision;
 import io.curvefs.proto.GetRouting;
 import io.curvefs.proto.GroupInfo;
-import io.curvefs.proto.HelloReply;
-import io.curvefs.proto.HelloRequest;
-import io.curvefs.proto.ListFsRequest;
 import io.curvefs.proto.ResolveView;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerInfo;
@@ -165,9 +162,7 @@ public final class MetadataSnapshot implements AutoCloseable {
   public static MetadataSnapshot take(Source source, BackupHold.Purpose purpose)
       throws IOException {
     Routing routing = source.routing.read(RPC_TIMEOUT);
-    if (purpose == BackupHold.Purpose.MANUAL) {
-      requireNewServers(source, routing);
-    }
+
     for (int attempt = 1; ; attempt++) {
       awaitLeaders(source, routing);
       BackupHold.Builder hold = BackupHold.newBuilder().setPurpose(purpose);
@@ -211,8 +206,8 @@ public final class MetadataSnapshot implements AutoCloseable {
       try {
         await(source.rpc.scheduler(), probe);
       } catch (ErrorCodeException e) {
-        // An older metaserver knows no probe. After a split, the pause reads the routing again.
-        if (e.errorCode() != ErrorCode.BAD_REQUEST && e.errorCode() != ErrorCode.WRONG_GROUP) {
+        // After a split, the pause reads the routing again.
+        if (e.errorCode() != ErrorCode.WRONG_GROUP) {
           throw e;
         }
       }
@@ -229,49 +224,16 @@ public final class MetadataSnapshot implements AutoCloseable {
         Deadline.in(source.rpc.scheduler(), timeout));
   }
 
-  private static void requireNewServers(Source source, Routing routing) throws IOException {
-    for (ServerInfo server : routing.getServersList()) {
-      HelloReply hello;
-      try {
-        hello =
-            await(
-                source.rpc.scheduler(),
-                source.rpc.call(
-                    LeaderClient.address(server),
-                    RpcMethod.HELLO,
-                    HelloRequest.getDefaultInstance(),
-                    HelloReply.class,
-                    RPC_TIMEOUT));
-      } catch (ErrorCodeException e) {
-        // the other servers can proceed without it, or its groups will report that they have no
-        // leader
-        continue;
-      }
-      if (!hello.getSupportsBackup()) {
-        throw new IOException(
-            ("metaserver %s at %s runs an older version that does not support backup or dump:"
-                    + " upgrade all metaservers first")
-                .formatted(server.getId(), LeaderClient.address(server)));
-      }
-    }
-  }
-
   private void freeze() throws IOException {
     long begun = scheduler.nanoTime();
     pauseGroups(List.of(0));
     Routing routing = source.routing.read(RPC_TIMEOUT); // no new group can be created from here on
-    CoordinateRequest.Builder list =
-        CoordinateRequest.newBuilder().setListFs(ListFsRequest.getDefaultInstance());
+
     header =
         header.toBuilder()
             .setClusterUuid(routing.getClusterUuid())
             .setTime(scheduler.now())
             .setFormatVersion(routing.getFormatVersion())
-            .setImports(
-                await(scheduler, source.leaders.coordinate(list, RPC_TIMEOUT))
-                    .getFileSystemsList()
-                    .stream()
-                    .anyMatch(status -> status.getFileSystem().getSourcesCount() > 0))
             .build();
     pauseGroups(routing.getGroupsList().stream().map(GroupInfo::getId).toList());
     if (hold.getPurpose() != BackupHold.Purpose.SNAPSHOT) { // mounts read only from the leaders
@@ -356,8 +318,7 @@ public final class MetadataSnapshot implements AutoCloseable {
   /**
    * Delivers the rows whose keys start with one of the prefixes. Call it once. Several groups are
    * read at a time, but the consumer runs on the calling thread, and gets each group's rows once
-   * and in key order. The rows are filtered here too, because older metaservers ignore the
-   * prefixes.
+   * and in key order.
    */
   public void read(List<ByteString> prefixes, RowConsumer rows) throws IOException {
     Queue<Cursor> waiting = new ArrayDeque<>();

@@ -18,7 +18,6 @@ import java.time.Duration;
  *     are ignored
  * @param diskUsedMax the maximum used fraction of a server's disk, 0 to 1; replicas are moved off a
  *     server above it
- * @param movesReplicas if false, only leaders are moved
  */
 public record BalanceThresholds(
     int replicas,
@@ -29,8 +28,7 @@ public record BalanceThresholds(
     double idleOperationsPerSecond,
     double leaderGainMin,
     double replicaGainMin,
-    double diskUsedMax,
-    boolean movesReplicas) {
+    double diskUsedMax) {
   public static final BalanceThresholds DEFAULT =
       new BalanceThresholds(
           3,
@@ -41,8 +39,7 @@ public record BalanceThresholds(
           10,
           0.05,
           0.1,
-          0.85,
-          true);
+          0.85);
 
   public BalanceThresholds {
     if (replicas < 1) {
@@ -75,31 +72,21 @@ public record BalanceThresholds(
         idleOperationsPerSecond,
         leaderGainMin,
         replicaGainMin,
-        newDiskUsedMax,
-        movesReplicas);
-  }
-
-  /** Returns a copy for a cluster that cannot, or currently must not, move replicas. */
-  public BalanceThresholds leadersOnly() {
-    return with(settledAfter, false);
+        newDiskUsedMax);
   }
 
   /** Returns a copy that also gives leaders to servers that have just started. */
   public BalanceThresholds withoutMinimumUptime() {
-    return with(Duration.ZERO, movesReplicas);
-  }
 
-  private BalanceThresholds with(Duration newSettledAfter, boolean newMovesReplicas) {
     return new BalanceThresholds(
         replicas,
         removesExtraReplicas,
         lostAfter,
         silentAfter,
-        newSettledAfter,
+        Duration.ZERO,
         idleOperationsPerSecond,
         leaderGainMin,
         replicaGainMin,
-        diskUsedMax,
-        newMovesReplicas);
+        diskUsedMax);
   }
 }

@@ -23,11 +23,9 @@ public final class Balancer {
     ServerShares shares = new ServerShares(cluster);
     // first: leader transfers are quick and need a group with no other change in flight
     new LeaderBalancer(cluster, inFlight).begin(shares);
-    if (limits.movesReplicas()) {
-      ReplicaLoads loads = new ReplicaLoads(cluster);
-      if (new ReplicaRepairPlanner(cluster, loads, inFlight).begin()) {
-        new ReplicaBalancer(cluster, loads, shares, inFlight).begin();
-      }
+    ReplicaLoads loads = new ReplicaLoads(cluster);
+    if (new ReplicaRepairPlanner(cluster, loads, inFlight).begin()) {
+      new ReplicaBalancer(cluster, loads, shares, inFlight).begin();
     }
     return List.copyOf(inFlight.started());
   }
@@ -47,9 +45,7 @@ public final class Balancer {
           BalanceModel cluster = new BalanceModel(state, limits);
           InFlightRebalanceSteps inFlight = new InFlightRebalanceSteps(cluster, state);
           new LeaderBalancer(cluster, inFlight).beginDrains();
-          if (limits.movesReplicas()) {
-            new ReplicaRepairPlanner(cluster, new ReplicaLoads(cluster), inFlight).begin();
-          }
+          new ReplicaRepairPlanner(cluster, new ReplicaLoads(cluster), inFlight).begin();
           return inFlight.started();
         });
   }

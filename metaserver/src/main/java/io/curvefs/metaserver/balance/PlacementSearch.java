@@ -178,7 +178,7 @@ final class PlacementSearch {
           changes.add(new Change(group, group.ledBy(member), member));
         }
       }
-      if (cluster.limits().movesReplicas() && cluster.isSafeToMove(group)) {
+      if (cluster.isSafeToMove(group)) {
         candidates.stream()
             .map(to -> movesLeader ? copiesToLead(group, to) : copies(group, from, to))
             .filter(copies -> !copies.isEmpty())

@@ -19,6 +19,7 @@ import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.membership.BalanceLimitsHandler;
 import io.curvefs.metaserver.coordinator.membership.BalanceStepExecutor;
+import io.curvefs.metaserver.coordinator.membership.FormatRaiser;
 import io.curvefs.metaserver.coordinator.membership.GroupSplitter;
 import io.curvefs.metaserver.coordinator.membership.ReplicaMover;
 import io.curvefs.metaserver.coordinator.membership.ServerDrainer;
@@ -28,9 +29,6 @@ import io.curvefs.metaserver.coordinator.session.SessionRequestHandler;
 import io.curvefs.metaserver.coordinator.session.SettingsRequestHandler;
 import io.curvefs.metaserver.coordinator.session.WriteBackEnabler;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
-import io.curvefs.metaserver.coordinator.table.ServerFeatureGate;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.coordinator.token.KeyRotationHandler;
 import io.curvefs.metaserver.coordinator.token.TokenService;
 import io.curvefs.proto.CacheCluster;
@@ -48,6 +46,8 @@ import io.curvefs.runtime.auth.ClusterKey;
 import io.curvefs.runtime.auth.GrantChecks;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.rpc.UnnumberedPeers;
+import io.curvefs.slice.FormatVersion;
 import io.curvefs.slice.Sites;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -78,6 +78,7 @@ public final class CoordinatorService {
   private final ServerJoinLeaveHandler membership;
   private final ServerDrainer leaving;
   private final BalanceLimitsHandler limits;
+  private final FormatRaiser format;
   private final TokenService tokens;
   private final KeyRotationHandler rotation;
   private final SmallWritesRequestHandler smallWrites;
@@ -121,16 +122,22 @@ public final class CoordinatorService {
     this.membership = new ServerJoinLeaveHandler(coordinator);
     this.leaving = leaving;
     this.views = views;
+    this.format = new FormatRaiser(coordinator, FormatVersion.CURRENT);
     this.limits = new BalanceLimitsHandler(coordinator);
   }
 
   /** Handles a request. Fails unless this server leads the coordinator group. */
   public CompletableFuture<CoordinateReply> handle(CoordinateRequest request) {
     LeaderTerm leaderTerm = coordinator.leaderTerm();
+    if (leaderTerm == null) {
+      return CompletableFuture.failedFuture(new NotLeaderException(null));
+    }
+    CompletableFuture<?> raise = format.raiseIfDue(leaderTerm);
+    if (raise != null) {
+      return raise.thenCompose(raised -> handle(request));
+    }
     try {
-      return leaderTerm == null
-          ? CompletableFuture.failedFuture(new NotLeaderException(null))
-          : handle(leaderTerm, request);
+      return handle(leaderTerm, request);
     } catch (ErrorCodeException e) {
       return CompletableFuture.failedFuture(e);
     }
@@ -212,24 +219,8 @@ public final class CoordinatorService {
       case SET_TRASH -> fileSystems.setTrash(leaderTerm, request.getSetTrash());
       case SET_WRITEBACK_RETENTION ->
           fileSystems.setWritebackRetention(leaderTerm, request.getSetWritebackRetention());
-      case ENABLE_SNAPSHOT_LIMITS ->
-          fileSystems.raiseFormatVersion(
-              leaderTerm,
-              request.getEnableSnapshotLimits(),
-              FormatVersionGate.VERSION_9,
-              "snapshots can be limited");
-      case ENABLE_WRITE_INTENTS ->
-          fileSystems.raiseFormatVersion(
-              leaderTerm,
-              request.getEnableWriteIntents(),
-              FormatVersionGate.VERSION_11,
-              "space can be held for unanswered writes");
-      case ENABLE_LINK_LISTS ->
-          fileSystems.raiseFormatVersion(
-              leaderTerm,
-              request.getEnableLinkLists(),
-              FormatVersionGate.VERSION_12,
-              "quota charges can follow hard links");
+      case ENABLE_SNAPSHOT_LIMITS, ENABLE_WRITE_INTENTS, ENABLE_LINK_LISTS -> // for 0.9
+          CompletableFuture.completedFuture(CoordinateReply.getDefaultInstance());
       case SET_BACKUP_INTERVAL -> backups.setInterval(leaderTerm, request.getSetBackupInterval());
       case BACK_UP_NOW ->
           coordinator.query(tables -> backups.backUpNow(tables, request.getBackUpNow()));
@@ -327,12 +318,9 @@ public final class CoordinatorService {
           "its data directory belongs to cluster " + theirs + ", but this is cluster " + ours);
     }
     ServerJoinLeaveHandler.requireMember(tables, heartbeat.getServer());
-    ServerFeatureGate.requireImportsSupportedBy(heartbeat.getServer(), tables);
-    FormatVersionGate.requireSupportedBy(heartbeat.getServer(), tables);
+    FormatRaiser.requireSupportedBy(heartbeat.getServer(), tables);
     leaderTerm.reports().add(heartbeat);
-    if (!heartbeat.getWatchesSettings()) {
-      leaderTerm.settings().recordHeartbeatOfOlderServer(heartbeat.getServer().getId());
-    }
+
     holds.expire(leaderTerm, tables);
     CompletableFuture<?> listed =
         CompletableFuture.allOf(
@@ -354,7 +342,8 @@ public final class CoordinatorService {
   private static CoordinateReply heartbeatResponse(
       LeaderTerm leaderTerm, CoordinatorTables tables) {
     List<Session> live = tables.sessions();
-    return KeyRotationHandler.withStatus(CoordinateReply.newBuilder(), tables)
+    return KeyRotationHandler.withStatus(
+            UnnumberedPeers.withFlags(CoordinateReply.newBuilder()), tables)
         .setRouting(tables.routing())
         .addAllLiveSessions(live.stream().map(Session::getId).toList())
         .addAllSessionFileSystems(live.stream().map(Session::getFileSystem).toList())
@@ -365,8 +354,6 @@ public final class CoordinatorService {
         .addAllFileSystemTable(tables.fileSystems())
         .addAllLoads(leaderTerm.reports().loads())
         .setJournals(leaderTerm.leases().journals(live))
-        .setVersionEpochs(tables.haveVersionEpochs())
-        .setLeases(tables.serversWithout(ServerFeatures.LEASES).isEmpty())
         .addAllSessionsWithoutLeases(
             live.stream().filter(session -> !session.getLeases()).map(Session::getId).toList())
         .setMoveBytesPerSecond(BalanceLimitsHandler.of(tables).getMoveBytesPerSecond())

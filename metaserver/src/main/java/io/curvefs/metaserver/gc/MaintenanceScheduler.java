@@ -25,7 +25,6 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.IntPredicate;
 import java.util.function.LongSupplier;
@@ -89,8 +88,6 @@ public final class MaintenanceScheduler implements AutoCloseable {
    * @param deletionStores like {@code stores}, but fails while nothing may be deleted
    * @param isLive queries the coordinator about a session; false must come from a query sent after
    *     the call
-   * @param sessionRecovery whether all replicas understand {@code ExpireSession.keep_until}
-   * @param linkLists whether {@code SetTrees.link} may be proposed
    * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
    * @param deletionThreads delete unreferenced objects; the caller shuts them down
    */
@@ -106,8 +103,6 @@ public final class MaintenanceScheduler implements AutoCloseable {
       GroupLeaderClient others,
       HoldReader holds,
       Function<SessionId, CompletableFuture<Boolean>> isLive,
-      BooleanSupplier sessionRecovery,
-      BooleanSupplier linkLists,
       BlockGroupReconciler blockGroups,
       SpaceBorrower loans,
       Scheduler scheduler,
@@ -126,11 +121,11 @@ public final class MaintenanceScheduler implements AutoCloseable {
                     deletionStores, new CloneReferenceCheck(scheduler, others), holds),
             nanoTime,
             deletionThreads);
-    this.recounts = new QuotaRecounter(others, linkLists);
+    this.recounts = new QuotaRecounter(others);
     this.orphans = new OrphanReclaimer(scheduler);
     this.deletedFileReclaimer = new DeletedFileBlockReclaimer(scheduler);
     this.compactor = new ChunkCompactor(stores, copier);
-    this.sessionReaper = new SessionReaper(isLive, sessionRecovery, scheduler);
+    this.sessionReaper = new SessionReaper(isLive, scheduler);
     this.blockGroups = blockGroups;
     this.loans = loans;
     this.nanoTime = nanoTime;

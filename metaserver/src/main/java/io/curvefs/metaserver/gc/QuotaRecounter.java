@@ -32,7 +32,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -41,7 +40,7 @@ import org.jspecify.annotations.Nullable;
  * file that has lost a hard link to a remaining one. Crash-safe: the remaining work is recorded in
  * the rows.
  */
-record QuotaRecounter(GroupLeaderClient groups, BooleanSupplier linkLists) {
+record QuotaRecounter(GroupLeaderClient groups) {
   private static final int DIRECTORIES_PER_STEP = 100;
   private static final int NAMES_PER_ENTRY = 500;
 
@@ -123,7 +122,7 @@ record QuotaRecounter(GroupLeaderClient groups, BooleanSupplier linkLists) {
               .setInode(child.value())
               .addAllTrees(trees)
               .setParent(directory.getId());
-      if (name.getDentry().getType() != FileType.DIRECTORY && linkLists.getAsBoolean()) {
+      if (name.getDentry().getType() != FileType.DIRECTORY) {
         set.setLink(LinkLists.link(directory.getId(), name.getName()));
       }
       if (!name.getInode().isEmpty()) {

@@ -17,7 +17,6 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
-import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -30,12 +29,9 @@ import org.slf4j.LoggerFactory;
  *
  * @param isLive queries the coordinator; false must come from a query sent after the call, which
  *     sees every session admitted before the call
- * @param recoverable whether all replicas understand {@code ExpireSession.keep_until}
  */
-record SessionReaper(
-    Function<SessionId, CompletableFuture<Boolean>> isLive,
-    BooleanSupplier recoverable,
-    WallClock clock) {
+record SessionReaper(Function<SessionId, CompletableFuture<Boolean>> isLive, WallClock clock) {
+
   private static final Logger log = LoggerFactory.getLogger(SessionReaper.class);
   private static final int SESSIONS_MAX = 1_000_000;
   private static final Duration TIMEOUT = Duration.ofSeconds(10);
@@ -52,8 +48,7 @@ record SessionReaper(
             group,
             leadership,
             LogEntry.newBuilder()
-                .setExpireSession(
-                    ReplyCache.expiry(session.value(), recoverable.getAsBoolean(), clock.now())));
+                .setExpireSession(ReplyCache.expiry(session.value(), clock.now())));
         leadership.removeSession(session);
         log.info("group {}: session {} has ended", group.id(), session);
       }

@@ -45,18 +45,6 @@ public interface PartitionPlacement {
    */
   long smallWritesEpoch(int fileSystem, RaftGroupId group);
 
-  /** Whether the replicas of all metaservers understand {@code Mutation.version_epoch}. */
-  boolean haveVersionEpochs();
-
-  /** Whether all metaservers recall leases before they change the leased metadata. */
-  boolean haveLeases();
-
-  /** Whether the replicas of all metaservers understand {@code ExpireSession.keep_until}. */
-  boolean haveSessionRecovery();
-
-  /** Whether all replicas maintain {@code InodeExtras.links}, which no downgrade can change. */
-  boolean haveLinkLists();
-
   /** Returns {@code Cluster.format_version}. A mount may learn of a raise before this server. */
   int formatVersion();
 

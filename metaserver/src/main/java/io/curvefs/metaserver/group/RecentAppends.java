@@ -19,10 +19,7 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/**
- * Logs a warning when a commit overwrites what another session has just appended. Mounts of release
- * 0.6 and earlier do that when they append, and report nothing themselves. Thread-safe.
- */
+/** Logs a warning when a commit overwrites what another session has just appended. Thread-safe. */
 public final class RecentAppends {
   private static final Logger log = LoggerFactory.getLogger(RecentAppends.class);
   private static final int FILES_MAX = 10_000;
@@ -90,7 +87,7 @@ public final class RecentAppends {
       log.warn(
           "session {} has overwritten data that another host appended to inode {} of file system {}"
               + " ('find MOUNTPOINT -inum {}' prints its path): append only with O_WRONLY |"
-              + " O_APPEND, and upgrade mounts of release 0.6 and earlier",
+              + " O_APPEND",
           session,
           file.inode(),
           file.fileSystem(),

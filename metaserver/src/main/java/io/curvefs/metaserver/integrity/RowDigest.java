@@ -14,7 +14,8 @@ import java.util.zip.CRC32C;
  * <ul>
  *   <li>The order of different fields in a value does not count, because an earlier release writes
  *       the fields that it does not know last.
- *   <li>The stored replies to requests do not count, because release 0.8 omits a field of them.
+ *   <li>The stored replies to requests do not count, because replicas may have stored them without
+ *       a newer field.
  * </ul>
  *
  * <p>Servers of different releases compare their digests, so the algorithm must never change. Not

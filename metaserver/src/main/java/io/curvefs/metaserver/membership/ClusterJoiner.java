@@ -3,7 +3,6 @@ package io.curvefs.metaserver.membership;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.RaftNames;
 import io.curvefs.metaserver.node.RaftTags;
@@ -17,6 +16,7 @@ import io.curvefs.runtime.rpc.ClusterIdTag;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.ProtocolVersion;
 import io.curvefs.runtime.rpc.RpcErrors;
 import java.io.IOException;
 import java.time.Duration;
@@ -83,10 +83,9 @@ public record ClusterJoiner(
       Optional<HelloReply> reply = others.greet(LeaderClient.address(other));
       if (reply.isPresent()) {
         requireSame(other, reply.get());
+        requireSupported(reply.get().getServer());
         compareTags(other, reply.get());
-        if (old.isPresent()) {
-          requireAddressChangeSupport(reply.get());
-        }
+
         if (!reply.get().getClusterUuid().isEmpty()) {
           isFormed = true;
           adoptRaftNames(reply.get());
@@ -109,7 +108,6 @@ public record ClusterJoiner(
   private void compareTags(ServerInfo other, HelloReply reply) throws IOException {
     if (!directory.clusterUuid().isEmpty()
         && directory.clusterUuid().equals(reply.getClusterUuid())
-        && !reply.getRaftTag().isEmpty()
         && !reply.getRaftTag().equals(directory.raftTag())) {
       requireSameRebuild(other, reply);
       log.error(
@@ -179,14 +177,10 @@ public record ClusterJoiner(
     }
   }
 
-  private void requireAddressChangeSupport(HelloReply other) throws IOException {
-    if (other.getServer().getFeatures() < ServerFeatures.RAFT_PEER_NAMES) {
-      throw new IOException(
-          "metaserver "
-              + other.getServer().getId()
-              + " runs an older version that does not support address changes: first upgrade all"
-              + " metaservers at their current addresses");
-    }
+  private static void requireSupported(ServerInfo running) throws ErrorCodeException {
+    ProtocolVersion.requireSupported(
+        running.getProtocol(),
+        "metaserver " + running.getId() + " at " + LeaderClient.address(running));
   }
 
   /**
@@ -194,9 +188,7 @@ public record ClusterJoiner(
    * cluster, meaning that the disk was replaced.
    */
   private void adoptRaftNames(HelloReply other) throws IOException {
-    if (!directory.clusterUuid().isEmpty()
-        || directory.has(RaftGroupId.COORDINATOR)
-        || other.getRaftTag().isEmpty()) {
+    if (!directory.clusterUuid().isEmpty() || directory.has(RaftGroupId.COORDINATOR)) {
       return;
     }
     int id = self.get().getId();
@@ -220,9 +212,7 @@ public record ClusterJoiner(
 
   private void joinCluster() throws IOException {
     HelloReply member = findMember();
-    if (member.getRaftTag().isEmpty()) {
-      throw olderVersionError(" at " + LeaderClient.address(member.getServer()));
-    }
+    requireSupported(member.getServer());
     CoordinateRequest.Builder request =
         CoordinateRequest.newBuilder()
             .setCluster(ClusterIdTag.of(member.getClusterUuid()))
@@ -234,7 +224,7 @@ public record ClusterJoiner(
       if (!(RpcErrors.unwrap(e) instanceof ErrorCodeException refused)) {
         throw e;
       }
-      throw refused.errorCode() == ErrorCode.BAD_REQUEST ? olderVersionError("") : refused;
+      throw refused;
     }
     directory.adopt(member.getRaftTag(), directory.raftName());
     directory.joined(member.getClusterUuid());
@@ -260,18 +250,6 @@ public record ClusterJoiner(
       }
       leaders.scheduler().pause(GREET_PAUSE);
     }
-  }
-
-  /**
-   * Builds the error for a metaserver that is too old.
-   *
-   * @param at the server's address if known, or empty for the coordinator's leader
-   */
-  private static IOException olderVersionError(String at) {
-    return new IOException(
-        "cannot join the cluster because a metaserver"
-            + at
-            + " runs an older version: upgrade all of them first");
   }
 
   public static IOException noServerRespondsError(List<HostPort> join) {

@@ -6,7 +6,6 @@ import io.curvefs.id.GroupSplits;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.PartitionPlacement;
-import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GroupInfo;
@@ -17,7 +16,6 @@ import io.curvefs.proto.Session;
 import io.curvefs.proto.VolumeStorage;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
-import io.curvefs.runtime.time.HostClock;
 import io.curvefs.slice.SmallWritesStates;
 import java.util.Collections;
 import java.util.HashMap;
@@ -34,36 +32,28 @@ import org.jspecify.annotations.Nullable;
 
 /** The cluster as the coordinator last described it. Thread-safe. */
 public final class ClusterMap implements PartitionPlacement {
-  /** The format version of the first release that has link lists. */
-  private static final int LINK_LISTS_FORMAT_VERSION = 12;
 
   /** Keeps an empty group from taking every new directory. */
   private static final double BASELINE_INODES = 1000;
 
   private final Supplier<List<HostPort>> coordinator;
-  private final HostClock clock;
+
   private volatile CoordinateReply latest = CoordinateReply.getDefaultInstance();
   private volatile Map<Integer, FileSystem> fileSystems = Map.of();
   private volatile HeldJournals journals = HeldJournals.of(CoordinateReply.getDefaultInstance());
-
-  /** When the coordinator last reported that leases may exist, or null if it never has. */
-  private volatile @Nullable Long leasesSeen;
 
   /**
    * Creates an empty map.
    *
    * @param coordinator supplies the coordinator's addresses
    */
-  public ClusterMap(Supplier<List<HostPort>> coordinator, HostClock clock) {
+  public ClusterMap(Supplier<List<HostPort>> coordinator) {
     this.coordinator = coordinator;
-    this.clock = clock;
   }
 
   void update(CoordinateReply reply) {
     fileSystems = byId(reply.getFileSystemTableList().stream());
-    if (reply.getLeases()) {
-      leasesSeen = clock.nanoTime();
-    }
+
     journals = HeldJournals.of(reply);
     latest = reply;
   }
@@ -165,7 +155,7 @@ public final class ClusterMap implements PartitionPlacement {
 
   static Optional<Session> session(int id, CoordinateReply reply) {
     int at = reply.getLiveSessionsList().indexOf(id);
-    return at < 0 || at >= reply.getSessionFileSystemsCount()
+    return at < 0
         ? Optional.empty()
         : Optional.of(
             Session.newBuilder()
@@ -180,11 +170,7 @@ public final class ClusterMap implements PartitionPlacement {
 
   /** Returns whether the file system has any session. */
   public boolean isInUse(int fileSystem) {
-    CoordinateReply reply = latest;
-    // An older coordinator reports only sessions, not their file systems.
-    return reply.getFileSystemsInUseCount() == 0
-        ? reply.getLiveSessionsCount() > 0
-        : reply.getFileSystemsInUseList().contains(fileSystem);
+    return latest.getFileSystemsInUseList().contains(fileSystem);
   }
 
   /**
@@ -238,28 +224,8 @@ public final class ClusterMap implements PartitionPlacement {
   }
 
   @Override
-  public boolean haveVersionEpochs() {
-    return latest.getVersionEpochs();
-  }
-
-  @Override
-  public boolean haveSessionRecovery() {
-    return latest.getRouting().getSessionRecovery();
-  }
-
-  @Override
-  public boolean haveLinkLists() {
-    return formatVersion() >= LINK_LISTS_FORMAT_VERSION;
-  }
-
-  @Override
   public int formatVersion() {
     return latest.getRouting().getFormatVersion();
-  }
-
-  @Override
-  public boolean haveLeases() {
-    return latest.getLeases();
   }
 
   /**
@@ -274,11 +240,8 @@ public final class ClusterMap implements PartitionPlacement {
    * Returns the sessions that may hold leases from leaders whose terms had ended when the
    * coordinator was queried.
    */
-  Set<SessionId> mayHaveLeases(CoordinateReply reply) {
-    Long seen = leasesSeen;
-    if (seen == null || clock.nanoTime() - seen > LeasePeriods.DEFAULT.metadata().toNanos()) {
-      return Set.of(); // some metaserver does not support leases
-    }
+  static Set<SessionId> mayHaveLeases(CoordinateReply reply) {
+
     Set<Integer> sessions = new HashSet<>(reply.getLiveSessionsList());
     reply.getSessionsWithoutLeasesList().forEach(sessions::remove);
     return sessions.stream().map(SessionId::new).collect(Collectors.toUnmodifiableSet());

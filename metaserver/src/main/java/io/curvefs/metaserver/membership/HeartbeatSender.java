@@ -2,6 +2,7 @@ package io.curvefs.metaserver.membership;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.LeaderState;
@@ -14,12 +15,16 @@ import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.PendingWrite;
+import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.ProtocolVersion;
 import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.rpc.UnnumberedPeers;
+import io.curvefs.slice.FormatVersion;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -205,15 +210,33 @@ public final class HeartbeatSender implements SessionLivenessQuery {
     keys.ownToken().ifPresent(heartbeat::setOwnToken);
     return leaders
         .coordinate(CoordinateRequest.newBuilder().setServerHeartbeat(heartbeat), RESPONSE_TIMEOUT)
+        .thenCompose(this::usable)
         .thenApply(
             reply -> {
               applyReply(number, reply);
               if (!unsettled.isEmpty()) {
-                Set<SessionId> holders = map.mayHaveLeases(reply);
+                Set<SessionId> holders = ClusterMap.mayHaveLeases(reply);
                 unsettled.forEach(leadership -> leadership.leases().settle(holders));
               }
               return reply;
             });
+  }
+
+  /**
+   * Passes a response only if this server may act on it. It accepts no write before the first,
+   * because it knows no file system until then.
+   */
+  private CompletableFuture<CoordinateReply> usable(CoordinateReply reply) {
+    Routing routing = reply.getRouting();
+    try {
+      ProtocolVersion.requireSupported(routing);
+    } catch (ErrorCodeException e) {
+      return RpcErrors.failedWith(ErrorCode.NO_MEMBER, String.valueOf(e.getMessage()));
+    }
+    return routing.getFormatVersion() >= FormatVersion.PREVIOUS
+        ? CompletableFuture.completedFuture(reply)
+        : UnnumberedPeers.raiseFormat(leaders, routing, RESPONSE_TIMEOUT)
+            .thenCompose(raised -> sendHeartbeat());
   }
 
   private synchronized void applyReply(long number, CoordinateReply reply) {
@@ -230,23 +253,13 @@ public final class HeartbeatSender implements SessionLivenessQuery {
       }
       keys.revoke(reply.getRevokedTokensList());
       keys.follow(reply.getKeyStatus());
-      if (reply.getRouting().getPosixFeatures()) {
-        raft.preventDowngrade();
-      }
-      if (reply.getFileSystemTableList().stream().anyMatch(one -> one.getSourcesCount() > 0)) {
-        raft.recordImports();
-      }
-      if (reply.getRouting().getFormatVersion() != 0) {
-        raft.recordFormat(reply.getRouting().getFormatVersion());
-      }
+      raft.recordFormat(reply.getRouting().getFormatVersion());
       servers.update(reply.getRouting());
     } catch (IOException e) {
       fatal.accept(String.valueOf(e.getMessage()));
       return;
     }
-    if (reply.hasMoveBytesPerSecond()) {
-      raft.limitSnapshotRate(reply.getMoveBytesPerSecond());
-    }
+    raft.limitSnapshotRate(reply.getMoveBytesPerSecond());
     if (number > heartbeatInMap) {
       heartbeatInMap = number;
       map.update(reply);
@@ -310,12 +323,6 @@ public final class HeartbeatSender implements SessionLivenessQuery {
     return map.journals().lostWriters(fileSystem, marks).isEmpty()
         ? CompletableFuture.completedFuture(Set.of())
         : refresh().thenApply(refreshed -> map.journals().lostWriters(fileSystem, marks));
-  }
-
-  @Override
-  public CompletableFuture<Boolean> isReadOnly(SessionId session) {
-    return findSession(session.value())
-        .thenApply(found -> found.filter(Session::getReadOnly).isPresent());
   }
 
   /** Like {@link ClusterMap#session(int)}, with the freshness guarantee of {@link #isLive}. */

@@ -10,6 +10,7 @@ import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.ProtocolVersion;
 import java.io.IOException;
 import java.util.Collection;
 import java.util.HashMap;
@@ -42,6 +43,9 @@ public final class KnownServers {
   @GuardedBy("this")
   private final Map<Integer, HostPort> formerAddresses = new HashMap<>();
 
+  @GuardedBy("this")
+  private final Map<Integer, ServerInfo> refused = new TreeMap<>();
+
   /**
    * Loads the servers from the data directory.
    *
@@ -58,6 +62,7 @@ public final class KnownServers {
   }
 
   private synchronized void updateRaftAddresses() {
+    raft.refuse(refused.values().stream().map(RaftNames::of).toList());
     raft.update(
         servers.values().stream()
             .collect(
@@ -67,8 +72,21 @@ public final class KnownServers {
                     (one, other) -> other)));
   }
 
-  /** Records the address that a server reports for itself. */
+  /**
+   * Records the address that a server reports for itself, which it does before it opens its data.
+   * One whose release is not supported gets no Raft request, because it could misread log entries.
+   */
   public synchronized void recordSelfReport(ServerInfo server) {
+    if (!ProtocolVersion.isSupported(server.getProtocol())) {
+      log.warn(
+          "refusing metaserver {} at {}, which runs an unsupported release: install this release there",
+          server.getId(),
+          LeaderClient.address(server));
+      refused.put(server.getId(), server);
+      updateRaftAddresses();
+      return;
+    }
+    recheck(server);
     ServerInfo known = servers.put(server.getId(), server);
     if (server.equals(known)) {
       return;
@@ -84,6 +102,19 @@ public final class KnownServers {
     publishAndSave();
   }
 
+  /** Returns the servers whose last report showed an unsupported release. */
+  public synchronized List<ServerInfo> refused() {
+    return List.copyOf(refused.values());
+  }
+
+  /** Ends the refusal of a running server if it now has a supported release. */
+  public synchronized void recheck(ServerInfo running) {
+    if (ProtocolVersion.isSupported(running.getProtocol())
+        && refused.remove(running.getId()) != null) {
+      updateRaftAddresses();
+    }
+  }
+
   /** Applies the coordinator's server list. Initial servers may not have registered yet. */
   synchronized void update(Routing routing) {
     Map<Integer, ServerInfo> before = Map.copyOf(servers);
@@ -91,6 +122,7 @@ public final class KnownServers {
     routing.getServersList().forEach(server -> members.add(server.getId()));
     routing.getGroupsList().forEach(group -> members.addAll(group.getServersList()));
     servers.keySet().retainAll(members);
+    refused.keySet().retainAll(members);
     merge(routing.getServersList());
     if (!before.equals(servers)) {
       publishAndSave();

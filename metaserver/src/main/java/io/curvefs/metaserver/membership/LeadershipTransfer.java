@@ -234,9 +234,7 @@ public final class LeadershipTransfer {
     if (hello.getShuttingDown()) {
       return wrongState(name + " is shutting down");
     }
-    if (hello.getReplicasCount() == 0) {
-      return null; // an earlier version does not report its position, so it may be lagging
-    }
+
     for (GroupLoad replica : hello.getReplicasList()) {
       if (replica.getGroup() == group.id().value()) {
         long lacks = group.position().lastIndex() - replica.getLastIndex();

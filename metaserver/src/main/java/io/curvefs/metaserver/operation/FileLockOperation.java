@@ -64,7 +64,7 @@ public final class FileLockOperation {
     return MutationPlan.of(id, Effect.newBuilder().setSetLock(set.toBuilder().clearReclaimed()));
   }
 
-  /** Adds or removes a mapped writer, with an effect that an earlier version can replay. */
+  /** Adds or removes a mapped writer. */
   static MutationPlan plan(SetMapped set) throws ErrorCodeException {
     InodeId id = OperationChecks.id(set.getInode());
     return MutationPlan.of(
@@ -113,7 +113,6 @@ public final class FileLockOperation {
     return replace(id, held, locks);
   }
 
-  /** Uses only ordinary effects, which a replica of an earlier version can replay. */
   private static MutationPlan replace(InodeId id, List<FileLock> before, List<FileLock> after) {
     MutationPlan.Builder plan = MutationPlan.builder().reply(id, null);
     SetLock.Builder set = SetLock.newBuilder().setInode(id.value());
@@ -126,10 +125,7 @@ public final class FileLockOperation {
     return plan.build();
   }
 
-  /**
-   * Reacquires the locks of an expired session in a single entry. Each lock is an ordinary effect,
-   * so a replica of an earlier version that replays the entry holds the same locks.
-   */
+  /** Reacquires the locks of an expired session in a single entry. */
   static MutationPlan plan(ReclaimLocks reclaim, int session, MutationPlanningContext context)
       throws ErrorCodeException, CannotPlanYetException {
     InodeId id = OperationChecks.id(reclaim.getInode());

@@ -21,9 +21,7 @@ record InodeRemovalEffects(InodeId inode, InodeId parent, ByteString name) {
   /** Returns the effect that removes one link of a file, possibly the last. */
   Effect.Builder ofFile(MutationPlanningContext context) throws ErrorCodeException {
     ChangeLinks.Builder change = ChangeLinks.newBuilder().setInode(inode.value()).setDelta(-1);
-    if (context.hasLinkLists()) {
-      change.setRemoved(LinkLists.link(parent.value(), name));
-    }
+    change.setRemoved(LinkLists.link(parent.value(), name));
     Trashed trash = context.trash(parent, name);
     if (trash != null) {
       change.setTrash(trash);

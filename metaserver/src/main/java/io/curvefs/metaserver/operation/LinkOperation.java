@@ -42,11 +42,7 @@ final class LinkOperation {
       throw new ErrorCodeException(ErrorCode.EMLINK);
     }
     ChangeLinks.Builder change = ChangeLinks.newBuilder().setInode(id.value()).setDelta(1);
-    if (context.hasLinkLists()) {
-      change.setAdded(LinkLists.link(parent.value(), link.getName()));
-    } else if (link.getListed()) {
-      throw new ErrorCodeException(ErrorCode.BUSY, "the new format version is not known here yet");
-    }
+    change.setAdded(LinkLists.link(parent.value(), link.getName()));
     Inode.Builder linked =
         inode.toBuilder()
             .setNlink(inode.getNlink() + 1)

@@ -136,12 +136,6 @@ public interface MutationPlanningContext {
   /** Whether any group may have pending marks of this file system. */
   boolean mayHavePendingWrites();
 
-  /** Whether this server knows that the cluster has format version 10. */
-  boolean hasFormat10();
-
-  /** Whether effects may name the hard links that they add and remove. */
-  boolean hasLinkLists();
-
   /** Returns this server's time, as in {@code Trashed.time}. */
   long serverMillis();
 

@@ -151,9 +151,9 @@ final class RenameOperation {
 
   /**
    * Adds the steps that update the moved inode. It may be charged to quotas that its directory no
-   * longer has, or does not have yet. A ChangeLinks effect with delta 0 removes it from all quotas,
-   * in a form that older metaservers understand. That effect is skipped for a directory that moves
-   * under a quota, because it would trigger a recount.
+   * longer has, or does not have yet. A ChangeLinks effect with delta 0 removes it from all quotas.
+   * That effect is skipped for a directory that moves under a quota, because it would trigger a
+   * recount.
    */
   static void move(
       MutationPlan.Builder plan,
@@ -177,7 +177,7 @@ final class RenameOperation {
     }
     if (!isDirectory || !getsTrees) {
       ChangeLinks.Builder change = ChangeLinks.newBuilder().setInode(child.value());
-      if (!isDirectory && context.hasLinkLists()) {
+      if (!isDirectory) {
         change.setRemoved(LinkLists.link(from.getId(), name));
         change.setAdded(LinkLists.link(to.getId(), newName));
       }

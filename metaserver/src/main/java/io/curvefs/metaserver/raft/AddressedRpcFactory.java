@@ -262,7 +262,7 @@ public final class AddressedRpcFactory extends BoltRaftRpcFactory {
     public Object invokeSync(
         Endpoint member, Object request, @Nullable InvokeContext context, long timeoutMillis)
         throws InterruptedException, RemotingException {
-      return super.invokeSync(addresses.find(member), request, context, timeoutMillis);
+      return super.invokeSync(destination(member), request, context, timeoutMillis);
     }
 
     @Override
@@ -274,7 +274,14 @@ public final class AddressedRpcFactory extends BoltRaftRpcFactory {
         long timeoutMillis)
         throws InterruptedException, RemotingException {
       super.invokeAsync(
-          addresses.find(member), escapeSnapshotUri(request), context, callback, timeoutMillis);
+          destination(member), escapeSnapshotUri(request), context, callback, timeoutMillis);
+    }
+
+    private Endpoint destination(Endpoint member) throws RemotingException {
+      if (addresses.isRefused(member)) {
+        throw new RemotingException(member + " runs an unsupported release");
+      }
+      return addresses.find(member);
     }
 
     /**

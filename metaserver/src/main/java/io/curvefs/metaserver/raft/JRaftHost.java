@@ -16,7 +16,6 @@ import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
-import io.curvefs.proto.AuthStage;
 import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RaftPeerAuthenticator;
@@ -259,11 +258,6 @@ public final class JRaftHost implements RaftHost {
   }
 
   @Override
-  public void recordImports() throws IOException {
-    logStore.recordImports();
-  }
-
-  @Override
   public int formatVersion() {
     return logStore.formatVersion();
   }
@@ -271,11 +265,6 @@ public final class JRaftHost implements RaftHost {
   @Override
   public void recordFormat(int version) throws IOException {
     logStore.recordFormat(version);
-  }
-
-  @Override
-  public void preventDowngrade() throws IOException {
-    logStore.preventDowngrade(guard.authStage().get() != AuthStage.AUTH_STAGE_DISABLED);
   }
 
   /**

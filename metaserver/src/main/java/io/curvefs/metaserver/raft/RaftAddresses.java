@@ -16,6 +16,7 @@ public final class RaftAddresses {
   private static final char NO_COLON = '_';
 
   private volatile Map<Endpoint, Endpoint> byName = Map.of();
+  private volatile List<Endpoint> refused = List.of();
 
   /**
    * Replaces the mapping.
@@ -28,6 +29,15 @@ public final class RaftAddresses {
             .collect(
                 Collectors.toUnmodifiableMap(
                     server -> endpoint(server.getKey()), server -> endpoint(server.getValue())));
+  }
+
+  /** Replaces the names of the members to which nothing may be sent. */
+  public void refuse(List<HostPort> names) {
+    refused = names.stream().map(RaftAddresses::endpoint).toList();
+  }
+
+  public boolean isRefused(Endpoint member) {
+    return refused.contains(member);
   }
 
   private static Endpoint endpoint(HostPort server) {

@@ -55,17 +55,11 @@ public interface RaftHost extends AutoCloseable {
     RaftHost open(Config config) throws IOException;
   }
 
-  /** See {@link SharedRaftLogStore#recordImports}. */
-  void recordImports() throws IOException;
-
   /** Returns the format version that this server has recorded. */
   int formatVersion();
 
   /** See {@link SharedRaftLogStore#recordFormat}. */
   void recordFormat(int version) throws IOException;
-
-  /** See {@link SharedRaftLogStore#preventDowngrade}. */
-  void preventDowngrade() throws IOException;
 
   /**
    * Starts this server's replica of a group from its directory.

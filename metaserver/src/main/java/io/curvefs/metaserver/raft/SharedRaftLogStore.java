@@ -7,6 +7,7 @@ import io.curvefs.metaserver.store.DamagedDataException;
 import io.curvefs.metaserver.store.RocksDbFiles;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.runtime.io.LocalFiles;
+import io.curvefs.slice.FormatVersion;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -55,26 +56,11 @@ import org.slf4j.LoggerFactory;
 final class SharedRaftLogStore implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(SharedRaftLogStore.class);
 
-  /** Version 1 was a separate JRaft RocksDB for each group; see {@link LegacyRaftLog}. */
+  /**
+   * The first version with this layout; see {@link LegacyRaftLog} for the one before. The store
+   * later records the cluster's format version instead.
+   */
   private static final byte[] FORMAT = {2};
-
-  /** The same layout, marking a metaserver whose rows earlier versions would misinterpret. */
-  private static final byte[] FORMAT_SHARED_OBJECTS = {3};
-
-  /**
-   * The same layout, marking a metaserver with a cluster key: earlier versions would skip
-   * authentication.
-   */
-  private static final byte[] FORMAT_AUTH = {4};
-
-  /**
-   * The same layout, marking a metaserver of a cluster with import sources: earlier versions would
-   * not record that an imported file was modified.
-   */
-  private static final byte[] FORMAT_IMPORTS = {5};
-
-  /** The same layout, up to this version. From 6 on, it is {@code Cluster.format_version}. */
-  private static final int FORMAT_MAX = 12;
 
   private static final byte[] NOTHING = {};
 
@@ -220,7 +206,7 @@ final class SharedRaftLogStore implements AutoCloseable {
           "the Raft logs in " + directory + " have lost their first write");
     } else if (format == null) {
       db.put(synced, RaftLogKeys.format(), FORMAT);
-    } else if (format.length != 1 || format[0] < FORMAT[0] || format[0] > FORMAT_MAX) {
+    } else if (format.length != 1 || format[0] < FORMAT[0] || format[0] > FormatVersion.CURRENT) {
       throw new IOException(
           "the Raft logs in " + directory + " were written by a newer curvefs: start that version");
     }
@@ -238,31 +224,9 @@ final class SharedRaftLogStore implements AutoCloseable {
     }
   }
 
-  /**
-   * Raises the format version so that versions without support for shared objects no longer start
-   * here, because they would delete objects that clones need.
-   *
-   * @param authEnabled whether to also exclude versions without support for tokens
-   */
-  void preventDowngrade(boolean authEnabled) throws IOException {
-    raiseFormat(authEnabled ? FORMAT_AUTH : FORMAT_SHARED_OBJECTS);
-  }
-
-  /** Raises the format version so that versions without imported files no longer start here. */
-  void recordImports() throws IOException {
-    raiseFormat(FORMAT_IMPORTS);
-  }
-
   /** Raises the format version, so that versions without its features no longer start here. */
   void recordFormat(int version) throws IOException {
-    raiseFormat(new byte[] {(byte) version});
-  }
-
-  int formatVersion() {
-    return formatVersion;
-  }
-
-  private void raiseFormat(byte[] format) throws IOException {
+    byte[] format = {(byte) version};
     use(
         open -> {
           if (Arrays.compare(open.get(RaftLogKeys.format()), format) < 0) {
@@ -275,6 +239,10 @@ final class SharedRaftLogStore implements AutoCloseable {
           }
           return true;
         });
+  }
+
+  int formatVersion() {
+    return formatVersion;
   }
 
   Path directory() {

@@ -9,7 +9,6 @@ import io.curvefs.metaserver.backup.BackupService;
 import io.curvefs.metaserver.backup.DataDirectoryRestorer;
 import io.curvefs.metaserver.backup.MetadataSnapshot;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.gc.BlockingProposer;
 import io.curvefs.metaserver.gc.HoldReader;
 import io.curvefs.metaserver.gc.InlineBlockUploader;
@@ -54,6 +53,7 @@ import io.curvefs.runtime.concurrent.RunningWork;
 import io.curvefs.runtime.fault.CrashPoint;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.ProtocolVersion;
 import io.curvefs.runtime.rpc.ReplyBacklog;
 import io.curvefs.runtime.rpc.RpcHandler;
 import io.curvefs.runtime.rpc.RpcListener;
@@ -181,7 +181,7 @@ public final class MetaServer implements AutoCloseable {
     ScheduledExecutorService timer = resources.add(scheduler.newScheduledPool("timer", 1));
     RaftAddresses raftAddresses = new RaftAddresses();
     KnownServers servers = new KnownServers(directory, raftAddresses, configured());
-    ClusterMap map = new ClusterMap(servers::addresses, scheduler);
+    ClusterMap map = new ClusterMap(servers::addresses);
     LeaderClient leaders = new LeaderClient(rpc, map::members, timer);
     EmptyReplicaGuard rejoining =
         new EmptyReplicaGuard(() -> self(directory), directory, rpc, leaders);
@@ -329,8 +329,6 @@ public final class MetaServer implements AutoCloseable {
                 groupPort,
                 HoldReader.of(leaders),
                 heartbeats::isLive,
-                map::haveSessionRecovery,
-                map::haveLinkLists,
                 new BlockGroupReconciler(blockGroups),
                 loans,
                 scheduler,
@@ -467,6 +465,17 @@ public final class MetaServer implements AutoCloseable {
               beat,
               () -> {
                 hosted.retire(map.splits().retired(), backups::hasViewOf);
+                servers
+                    .refused()
+                    .forEach(
+                        server ->
+                            rpc.call(
+                                    LeaderClient.address(server),
+                                    RpcMethod.HELLO,
+                                    whoIs,
+                                    HelloReply.class,
+                                    HELLO_TIMEOUT)
+                                .thenAccept(hello -> servers.recheck(hello.getServer())));
                 checks.runRound();
                 damaged.expire(reserve.free());
               });
@@ -567,7 +576,7 @@ public final class MetaServer implements AutoCloseable {
         .setHost(address().host())
         .setPort(config.listen().port())
         .setRaftName(directory.raftName().toString())
-        .setFeatures(ServerFeatures.CURRENT)
+        .setProtocol(ProtocolVersion.CURRENT)
         .setDirectory(directory.uuid())
         .setZone(config.zone())
         .build();

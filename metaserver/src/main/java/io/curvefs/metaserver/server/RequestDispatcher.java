@@ -11,7 +11,6 @@ import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.integrity.ReplicaHealth;
 import io.curvefs.metaserver.node.ServerMetrics;
 import io.curvefs.metaserver.service.NamespaceService;
-import io.curvefs.metaserver.service.PendingWriteService;
 import io.curvefs.metaserver.service.SharedPoll;
 import io.curvefs.metaserver.service.ViewReader;
 import io.curvefs.metaserver.store.RowStoreClosedException;
@@ -96,10 +95,7 @@ record RequestDispatcher(
         ReadRequest read = (ReadRequest) request;
         if (read.hasView()) {
           yield backups.handle(
-              read.getTarget(),
-              read.getView(),
-              rows ->
-                  PendingWriteService.checkContents(read, ViewReader.read(rows, read.getView())));
+              read.getTarget(), read.getView(), rows -> ViewReader.read(rows, read.getView()));
         }
         yield inGroup(
             read.getTarget(),

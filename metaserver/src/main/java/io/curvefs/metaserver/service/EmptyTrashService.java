@@ -139,6 +139,6 @@ record EmptyTrashService(
     return new ErrorCodeException(
         ErrorCode.EBUSY,
         "some entries may be the last complete checkpoints, because write-back data is not uploaded"
-            + " or is lost: 'curvefs trash empty' of release 0.7 or later skips them, or deletes them with --force");
+            + " or is lost: 'curvefs trash empty' skips them, or deletes them with --force");
   }
 }

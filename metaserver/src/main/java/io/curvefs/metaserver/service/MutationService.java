@@ -255,10 +255,7 @@ record MutationService(
     private Mutation.Builder mutation(LeaderState leadership, MutationPlan plan) {
       Mutation.Builder mutation =
           TransactionDriver.mutation(plan, request, id, effects(plan))
-              .setVersionEpoch(
-                  placement.haveVersionEpochs()
-                      ? leadership.versionEpoch(request.getTarget().getFileSystem())
-                      : 0);
+              .setVersionEpoch(leadership.versionEpoch(request.getTarget().getFileSystem()));
       // A row in this group is returned as it is after applying, not as planned.
       return plan.replyInode() == null ? mutation : mutation.clearReplyValue();
     }

@@ -222,7 +222,7 @@ record NamespaceReadService(
         try (RowSnapshot rows = group.raft().freezeRowsForLookups()) {
           ReadReply reply =
               new InodeContentsReader(rows, fileSystem).read(request.getGetContents());
-          yield reply == null ? null : PendingWriteService.checkContents(request, reply);
+          yield reply;
         }
       }
       case GET_XATTR -> xattr(namespace, request.getGetXattr());
@@ -466,12 +466,8 @@ record NamespaceReadService(
     SessionId session = new SessionId(request.getTarget().getSession());
     return admission
         .admit(group, leadership, session)
-        .thenCompose(
-            admitted ->
-                SnapshotOpenCheck.check(group, leadership, admission.liveSessions(), request))
-        .thenCompose(allowed -> MappedFileService.beforeOpen(leadership, request))
-        .thenCompose(flushed -> pendingWrites.beforeOpen(group, leadership, request))
-        .thenCompose(uploaded -> attemptOpen(group, leadership, session, request, deadline));
+        .thenCompose(admitted -> MappedFileService.beforeOpen(leadership, request))
+        .thenCompose(flushed -> attemptOpen(group, leadership, session, request, deadline));
   }
 
   private CompletableFuture<ReadReply> attemptOpen(

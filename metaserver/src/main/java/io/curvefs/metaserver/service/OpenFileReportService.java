@@ -75,7 +75,7 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
                       .setTerm(leadership.term())
                       .setSendFullList(!known)
                       .setSharedWaitMillis((int) leases.periods().pollMillisMax());
-              return known && request.getWaitMillis() > 0 && placement.haveLeases()
+              return known && request.getWaitMillis() > 0
                   ? lease(group, leadership, session, request, reply, isAbandoned)
                   : CompletableFuture.completedFuture(reply.build());
             });

@@ -2,7 +2,6 @@ package io.curvefs.metaserver.service;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
@@ -14,7 +13,6 @@ import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.AwaitUploads;
 import io.curvefs.proto.Inode;
-import io.curvefs.proto.InodeContents;
 import io.curvefs.proto.JournalMark;
 import io.curvefs.proto.ListPending;
 import io.curvefs.proto.PendingWrite;
@@ -231,58 +229,5 @@ public record PendingWriteService(SessionLivenessQuery sessions, Executor reader
         .scheduler()
         .completeOnTimeout(all, false, wait)
         .thenRun(() -> waiters.forEach(waiter -> waiter.complete(false)));
-  }
-
-  /**
-   * Delays the open of a mount that does not know marks until the file's data is committed. Fails
-   * with BUSY, which mounts retry, or with EIO if the data is lost. The open's own barrier proves
-   * that these rows were current.
-   */
-  CompletableFuture<?> beforeOpen(
-      MetadataRaftGroup group, LeaderState leadership, ReadRequest request) {
-    Query query = new Query(group, leadership, request.getTarget().getFileSystem());
-    long id = request.getOpen().getInode();
-    List<Inode> found = request.getKnowsPending() ? List.of() : query.inodes(List.of(id));
-    if (found.isEmpty() || found.get(0).getPendingCount() == 0) {
-      return CompletableFuture.completedFuture(true);
-    }
-    Map<Long, AwaitUploads.File> file =
-        Map.of(
-            id,
-            AwaitUploads.File.newBuilder()
-                .setInode(id)
-                .addAllMarks(PendingWrites.marks(found.get(0)))
-                .build());
-    return await(query, file, WAIT_MAX)
-        .thenCompose(
-            status -> {
-              List<PendingWrite> left = outstanding(status, file);
-              return left.isEmpty()
-                  ? CompletableFuture.completedFuture(true)
-                  : RpcErrors.failed(
-                      notUploaded(
-                          isAnyLost(status, left) ? ErrorCode.EIO : ErrorCode.BUSY, found.get(0)));
-            });
-  }
-
-  /** Returns a response with the contents of files, unless its receiver would overlook a mark. */
-  public static ReadReply checkContents(ReadRequest request, ReadReply reply)
-      throws ErrorCodeException {
-    if (!request.getKnowsPending()) {
-      for (InodeContents contents : reply.getContentsList()) {
-        if (contents.getInode().getPendingCount() > 0) {
-          throw notUploaded(ErrorCode.EBUSY, contents.getInode());
-        }
-      }
-    }
-    return reply;
-  }
-
-  private static ErrorCodeException notUploaded(ErrorCode code, Inode file) {
-    return new ErrorCodeException(
-        code,
-        ("inode %d has data that the mount %s has not uploaded from its write-back journal: see"
-                + " 'curvefs writeback status' on a mount of release 0.6 or later")
-            .formatted(file.getId(), PendingWrites.location(file.getPending(0))));
   }
 }

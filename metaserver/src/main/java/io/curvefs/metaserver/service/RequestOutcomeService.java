@@ -21,10 +21,7 @@ import java.util.concurrent.CompletableFuture;
  * Thread-safe.
  */
 record RequestOutcomeService(PartitionPlacement placement, SessionLivenessQuery liveSessions) {
-  /**
-   * Older mounts start their sequence numbers at 1, so a client of another file system could guess
-   * their request IDs.
-   */
+  /** A client of another file system could guess a request ID with a lower sequence number. */
   private static final long SEQUENCE_MIN = 1L << 32;
 
   CompletableFuture<ReadReply> handle(MetadataRaftGroup group, ReadRequest request) {
@@ -55,9 +52,7 @@ record RequestOutcomeService(PartitionPlacement placement, SessionLivenessQuery 
     leadership.retainRemovedFiles(session, group.rows(), group.scheduler().nanoTime());
     LogEntry.Builder entry =
         LogEntry.newBuilder()
-            .setExpireSession(
-                ReplyCache.expiry(
-                    session.value(), placement.haveSessionRecovery(), group.scheduler().now()));
+            .setExpireSession(ReplyCache.expiry(session.value(), group.scheduler().now()));
     return group
         .proposeNow(leadership, entry)
         .whenComplete((done, failure) -> leadership.removeSession(session));

@@ -15,11 +15,6 @@ public interface SessionLivenessQuery {
    */
   CompletableFuture<Boolean> isLive(SessionId session);
 
-  /** Returns whether the session is known to be that of a read-only mount. */
-  default CompletableFuture<Boolean> isReadOnly(SessionId session) {
-    return CompletableFuture.completedFuture(false);
-  }
-
   /**
    * Returns the writers of the marks whose journal no live session holds. As with {@link #isLive},
    * only a query that was sent after the call can make a writer lost.

@@ -190,11 +190,6 @@ public final class SessionOpenInodeTracker {
     return !unreported.contains(session);
   }
 
-  /** Whether the session has sent a {@link #report} in this term, which a new session has not. */
-  public synchronized boolean hasFullReport(SessionId session) {
-    return withFullReport.contains(session);
-  }
-
   /** Marks a session as possibly having unreported open files until its next report. */
   public synchronized void markUnreported(SessionId session) {
     unreported.add(session);

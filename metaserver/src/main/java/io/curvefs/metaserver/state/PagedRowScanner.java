@@ -25,8 +25,6 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.function.ToIntFunction;
-import java.util.stream.Collectors;
-import java.util.stream.Stream;
 
 /**
  * Paged scans of a file system's rows in one group, used to compare them with a bucket or to find
@@ -92,8 +90,8 @@ public final class PagedRowScanner {
   }
 
   /**
-   * Lists retained slices as garbage, so that the 'gc' of earlier versions keeps them too. They
-   * come last, because garbage becomes retained and never the reverse.
+   * Lists retained slices as garbage, so that 'gc' keeps them too. They come last, because garbage
+   * becomes retained and never the reverse.
    */
   private ReadReply garbageAndRetained(ScanChunks scan, ReadReply.Builder reply) {
     long file = scan.getInode();
@@ -223,24 +221,8 @@ public final class PagedRowScanner {
                     || (inode != except && SharedSliceIndex.exists(rows, fileSystem, inode)));
     return ReadReply.newBuilder()
         .addAllSlices(answer.getUsedList())
-        .addAllSlices(except == 0 ? queuedOrRetained(get.getSlicesList()) : List.of())
         .setLastSharing(answer.getLastSharing())
         .build();
-  }
-
-  /**
-   * The 'gc' of earlier versions scans the garbage only before the chunks, and so misses objects
-   * that are dropped in between. GET_SHARED is its last request before it deletes them. Reads only
-   * one page of garbage, which is all of it unless the collector is behind.
-   */
-  private List<Slice> queuedOrRetained(List<Slice> slices) {
-    Set<Long> wanted = slices.stream().map(Slice::getId).collect(Collectors.toSet());
-    ReadReply queued = garbageAndRetained(ScanChunks.getDefaultInstance(), ReadReply.newBuilder());
-    return Stream.concat(
-            queued.getSlicesList().stream().filter(slice -> wanted.contains(slice.getId())),
-            RetainedObjects.find(rows, fileSystem, slices).stream())
-        .distinct()
-        .toList();
   }
 
   private static void requireAtMost(int max, int count, String what) throws ErrorCodeException {

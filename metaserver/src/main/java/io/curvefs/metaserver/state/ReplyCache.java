@@ -70,16 +70,11 @@ public final class ReplyCache {
         SlotReply.newBuilder().setSequence(request.getSequence()).setOutcome(outcome));
   }
 
-  /**
-   * Builds the entry that expires a session.
-   *
-   * @param recoverable whether its mount may recover replies and locks; all replicas must support
-   *     this
-   */
-  public static ExpireSession expiry(int session, boolean recoverable, Timestamp now) {
+  /** Builds the entry that expires a session, whose mount may still recover replies and locks. */
+  public static ExpireSession expiry(int session, Timestamp now) {
     return ExpireSession.newBuilder()
         .setSession(session)
-        .setKeepUntil(recoverable ? now.getSeconds() + RETENTION.toSeconds() : 0)
+        .setKeepUntil(now.getSeconds() + RETENTION.toSeconds())
         .build();
   }
 

@@ -8,8 +8,6 @@ import io.curvefs.proto.RetainObjects;
 import io.curvefs.proto.Slice;
 import io.curvefs.slice.ChunkLayout;
 import java.nio.ByteBuffer;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.Objects;
 
 /**
@@ -70,22 +68,6 @@ public final class RetainedObjects {
       bytes += ChunkLayout.blockLength(slice.getLength(), Integer.numberOfTrailingZeros(left));
     }
     return bytes;
-  }
-
-  /** Returns the rows of those slices of which some blocks are retained. */
-  static List<Slice> find(RowView rows, int fileSystem, List<Slice> slices) {
-    List<Slice> found = new ArrayList<>();
-    for (RowView.Row sum : rows.scan(HoldKeys.retainedBytes(fileSystem), null, HOLDS_MAX)) {
-      long hold = HoldKeys.holdOf(sum.key());
-      for (Slice slice : slices) {
-        Slice retained =
-            rows.get(HoldKeys.retainedSlice(fileSystem, hold, slice.getId()), Slice.parser());
-        if (retained != null) {
-          found.add(retained);
-        }
-      }
-    }
-    return found;
   }
 
   /** Returns the total of the sums under a prefix of {@link HoldKeys#retainedBytes}. */

@@ -329,7 +329,7 @@ public final class SpaceBorrower {
 
     /**
      * Blocks between a lender and a borrower are unused but free in neither group. Without such
-     * blocks, the loan balances of all groups add up to zero. Older servers report no balance.
+     * blocks, the loan balances of all groups add up to zero.
      */
     private boolean isLoanInTransit(ReclaimableSpaceChecker own, List<Loan> refusals) {
       return refusals.stream().allMatch(Loan::hasBalance)

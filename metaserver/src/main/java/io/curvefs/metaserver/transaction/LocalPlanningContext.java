@@ -32,7 +32,6 @@ import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.Trashed;
 import io.curvefs.proto.VolumeStorage;
-import io.curvefs.slice.PendingWrites;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeSet;
 import java.util.List;
@@ -202,7 +201,7 @@ public class LocalPlanningContext implements MutationPlanningContext {
 
   @Override
   public boolean ordersWrites(Inode file) {
-    return file.hasHistory() || (hasFormat10() && mayHavePendingWrites());
+    return file.hasHistory() || mayHavePendingWrites();
   }
 
   @Override
@@ -243,16 +242,6 @@ public class LocalPlanningContext implements MutationPlanningContext {
   @Override
   public boolean mayHavePendingWrites() {
     return new PendingWriteRows(group.rows(), fileSystem).isEnabled();
-  }
-
-  @Override
-  public boolean hasLinkLists() {
-    return placement.haveLinkLists();
-  }
-
-  @Override
-  public boolean hasFormat10() {
-    return placement.formatVersion() >= PendingWrites.REWRITES_FORMAT_VERSION;
   }
 
   @Override

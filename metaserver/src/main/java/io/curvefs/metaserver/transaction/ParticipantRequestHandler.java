@@ -150,7 +150,7 @@ public final class ParticipantRequestHandler {
   /** The order of updates is known for one term, so a request is valid only in that term. */
   private static CompletableFuture<ParticipateReply> moveIntoTrees(
       MetadataRaftGroup group, LeaderState leadership, MoveIntoTrees move, LogEntry.Builder entry) {
-    if (move.getSourceGroup() != 0 && move.getTerm() != leadership.term()) {
+    if (move.getTerm() != leadership.term()) {
       return CompletableFuture.completedFuture(
           ParticipateReply.newBuilder().setCurrentTerm(leadership.term()).build());
     }

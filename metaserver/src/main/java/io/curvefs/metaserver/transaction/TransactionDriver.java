@@ -271,10 +271,7 @@ public record TransactionDriver(
 
     private CompletableFuture<ChangeResult> decide(MutationPlan plan, List<Effect> ours) {
       Mutation.Builder mutation = TransactionDriver.mutation(plan, request, requestId, ours);
-      mutation.setVersionEpoch(
-          placement.haveVersionEpochs()
-              ? leadership.versionEpoch(request.getTarget().getFileSystem())
-              : 0);
+      mutation.setVersionEpoch(leadership.versionEpoch(request.getTarget().getFileSystem()));
       if (!prepared.isEmpty()) {
         Decision.Builder decision = Decision.newBuilder().setId(id);
         prepared.forEach(group -> decision.addParticipants(group.value()));

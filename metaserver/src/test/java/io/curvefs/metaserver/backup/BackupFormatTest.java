@@ -59,7 +59,7 @@ class BackupFormatTest {
   void the_format_is_frozen() throws IOException {
     assertThat(HexFormat.of().formatHex(backup()))
         .isEqualTo(
-            "435552564546534200000001"
+            "435552564546534200000009"
                 + "0000000fa94d936c0a0d0a01751202080a1a0200012007"
                 + "0000000fc8cba186120d12060a016b12017612030a016c"
                 + "0000000c209188cb120a080112060a016d120177"
@@ -67,50 +67,13 @@ class BackupFormatTest {
   }
 
   @Test
-  void a_cluster_of_format_six_has_backups_of_version_three() throws IOException {
-    BackupHeader header = HEADER.toBuilder().setFormatVersion(6).build();
-    ByteArrayOutputStream out = new ByteArrayOutputStream();
-    new BackupWriter(out, header).end();
-
-    assertThat(HexFormat.of().formatHex(out.toByteArray())).startsWith("435552564546534200000003");
-    assertThat(new BackupReader(new ByteArrayInputStream(out.toByteArray()), "backup").header())
-        .isEqualTo(header);
-  }
-
-  @Test
-  void a_cluster_of_format_ten_has_backups_of_version_seven() {
-    assertThat(BackupFormat.versionFor(HEADER.toBuilder().setFormatVersion(10).build()))
-        .isEqualTo(7);
-  }
-
-  @Test
-  void a_cluster_of_format_twelve_has_backups_of_version_nine() {
-    assertThat(BackupFormat.versionFor(HEADER.toBuilder().setFormatVersion(12).build()))
-        .isEqualTo(9);
-  }
-
-  @Test
-  void a_cluster_of_format_eleven_has_backups_of_version_eight() {
-    assertThat(BackupFormat.versionFor(HEADER.toBuilder().setFormatVersion(11).build()))
-        .isEqualTo(8);
-  }
-
-  @Test
-  void a_cluster_of_format_nine_has_backups_of_version_six() {
-    assertThat(BackupFormat.versionFor(HEADER.toBuilder().setFormatVersion(9).build()))
-        .isEqualTo(6);
-  }
-
-  @Test
-  void a_cluster_of_format_eight_has_backups_of_version_five() {
-    assertThat(BackupFormat.versionFor(HEADER.toBuilder().setFormatVersion(8).build()))
-        .isEqualTo(5);
-  }
-
-  @Test
-  void a_cluster_of_format_seven_has_backups_of_version_four() {
-    assertThat(BackupFormat.versionFor(HEADER.toBuilder().setFormatVersion(7).build()))
-        .isEqualTo(4);
+  void every_earlier_version_is_read() throws IOException {
+    byte[] backup = backup();
+    for (int version = 1; version <= 9; version++) {
+      backup[BackupFormat.FILE_HEADER_BYTES - 1] = (byte) version;
+      assertThat(new BackupReader(new ByteArrayInputStream(backup), "backup").header())
+          .isEqualTo(HEADER);
+    }
   }
 
   @Test

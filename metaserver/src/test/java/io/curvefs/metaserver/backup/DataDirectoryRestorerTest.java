@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.id.RaftGroupId;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
@@ -26,7 +25,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class DataDirectoryRestorerTest {
-  /** Else what keeps versions from coming twice would wait for the last of them to start. */
+
   @Test
   void all_servers_are_known_before_they_have_started(@TempDir Path root) throws Exception {
     BackupHeader header = BackupHeader.newBuilder().setClusterUuid("u").addGroups(0).build();
@@ -59,7 +58,6 @@ class DataDirectoryRestorerTest {
             ReplicaRowStore.open(data.resolve("restored/0"), resources, damage -> {})) {
       assertThat(store.scan(RowKeys.servers(), null, 9))
           .extracting(row -> RowView.parse(row.value(), ServerInfo.parser()))
-          .allMatch(server -> server.getFeatures() == ServerFeatures.CURRENT)
           .extracting(server -> server.getId() + "=" + server.getHost() + ":" + server.getPort())
           .containsExactly("1=one:6700", "2=two:6700", "3=three:6700");
     }

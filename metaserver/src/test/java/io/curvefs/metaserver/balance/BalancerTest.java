@@ -355,21 +355,6 @@ class BalancerTest {
     assertThat(plan()).isEmpty();
   }
 
-  @Test
-  void replicas_stay_where_only_leaders_may_move() {
-    servers(4);
-    for (int i = 1; i <= 4; i++) {
-      group(i, 100, 1, 2);
-    }
-    assertThat(Balancer.forecast(picture(), limits).steps()).anyMatch(s -> s instanceof AddReplica);
-
-    limits = limits.leadersOnly();
-
-    assertThat(Balancer.forecast(picture(), limits).steps())
-        .isNotEmpty()
-        .allMatch(step -> step instanceof MoveLeader);
-  }
-
   private ClusterPlacementState picture() {
     return new ClusterPlacementState(servers, groups, underWay);
   }

@@ -172,8 +172,7 @@ class OrphanReclaimerTest {
     orphans(10, 2);
     local.leadership().opens().open(file(10), SESSION, 1);
 
-    new SessionReaper(
-            session -> CompletableFuture.completedFuture(false), () -> true, WallClock.SYSTEM)
+    new SessionReaper(session -> CompletableFuture.completedFuture(false), WallClock.SYSTEM)
         .expire(local.group(), local.leadership());
     round();
     expire(SESSION, timedOut);

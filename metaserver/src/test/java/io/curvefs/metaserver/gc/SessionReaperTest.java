@@ -50,7 +50,7 @@ class SessionReaperTest {
 
   private static SessionReaper endedSessions(
       Function<SessionId, CompletableFuture<Boolean>> isLive) {
-    return new SessionReaper(isLive, () -> true, WallClock.SYSTEM);
+    return new SessionReaper(isLive, WallClock.SYSTEM);
   }
 
   private void admit(int session) throws Exception {
@@ -85,28 +85,14 @@ class SessionReaperTest {
     assertThat(locks().getExpiredList()).extracting(FileLock::getSession).containsExactly(3);
 
     Timestamp later = Timestamp.newBuilder().setSeconds(ReplyCache.keptUntil(rows, 3) + 1).build();
-    new SessionReaper(isLive, () -> true, () -> later).expire(local.group(), local.leadership());
+    new SessionReaper(isLive, () -> later).expire(local.group(), local.leadership());
     assertThat(ReplyCache.lastReply(rows, ended)).isNull();
     assertThat(locks().getExpiredList()).isEmpty();
     assertThat(ReplyCache.lastReply(rows, live)).isNotNull();
     assertThat(locks().getLocksList()).extracting(FileLock::getSession).containsExactly(4);
 
-    local.apply(LogEntry.newBuilder().setExpireSession(ReplyCache.expiry(3, true, later)));
+    local.apply(LogEntry.newBuilder().setExpireSession(ReplyCache.expiry(3, later)));
     assertThat(ReplyCache.keptUntil(rows, 3)).as("after a late duplicate").isZero();
-  }
-
-  @Test
-  void nothing_is_kept_while_a_metaserver_of_an_earlier_version_runs() throws Exception {
-    RequestId ended = lock(3);
-
-    new SessionReaper(
-            session -> CompletableFuture.completedFuture(false), () -> false, WallClock.SYSTEM)
-        .expire(local.group(), local.leadership());
-
-    RowView rows = local.group().rows();
-    assertThat(ReplyCache.lastReply(rows, ended)).isNull();
-    assertThat(rows.get(RowKeys.expiredSession(3))).isEmpty();
-    assertThat(rows.scan(RowKeys.fileLocks(), null, 1)).isEmpty();
   }
 
   private RequestId lock(int session) throws Exception {

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.membership;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.alipay.sofa.jraft.util.Endpoint;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.node.ClusterKeyConfig;
 import io.curvefs.metaserver.node.DataDirectory;
@@ -14,6 +15,7 @@ import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.ProtocolVersion;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -66,6 +68,7 @@ class KnownServersTest {
         .setHost(address.host())
         .setPort(address.port())
         .setRaftName("old:6701")
+        .setProtocol(ProtocolVersion.CURRENT)
         .build();
   }
 
@@ -79,6 +82,27 @@ class KnownServersTest {
             .addServers(ServerInfo.newBuilder().setId(1).setHost("first").setPort(6700))
             .addServers(second(second))
             .build());
+  }
+
+  @Test
+  void a_server_of_an_unsupported_release_gets_no_raft_request_until_it_is_upgraded()
+      throws IOException {
+    try (DataDirectory data = open(OLD)) {
+      RaftAddresses raft = new RaftAddresses();
+      KnownServers servers = new KnownServers(data, raft, List.of());
+      Endpoint name = new Endpoint("old", 6701);
+      ServerInfo tooOld = second(NEW).toBuilder().setProtocol(ProtocolVersion.PREVIOUS - 1).build();
+      tell(servers, OLD);
+
+      servers.recordSelfReport(tooOld);
+      tell(servers, OLD);
+      servers.recheck(tooOld);
+      assertThat(raft.isRefused(name)).isTrue();
+      assertThat(whereSecondIs(servers)).isEqualTo(OLD);
+
+      servers.recordSelfReport(tooOld.toBuilder().setProtocol(ProtocolVersion.PREVIOUS).build());
+      assertThat(raft.isRefused(name)).isFalse();
+    }
   }
 
   @Test

@@ -17,8 +17,6 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
 import org.rocksdb.Options;
 import org.rocksdb.RocksDB;
 import org.rocksdb.RocksIterator;
@@ -53,42 +51,12 @@ class RaftGroupLogStorageTest {
         members);
   }
 
-  @ParameterizedTest
-  @CsvSource({"false, 3", "true, 4"})
-  void logs_that_earlier_versions_are_to_refuse_have_another_version_and_open(
-      boolean isClosed, int version) throws Exception {
-    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory, problem -> {})) {
-      store.preventDowngrade(isClosed);
-      store.preventDowngrade(false);
-    }
-    SharedRaftLogStore.open(directory, problem -> {}).close();
-
-    try (Options options = new Options();
-        RocksDB db = RocksDB.openReadOnly(options, directory.toString())) {
-      assertThat(db.get(RaftLogKeys.format())).containsExactly(version);
-    }
-  }
-
-  @Test
-  void import_sources_raise_the_version_to_five_for_good() throws Exception {
-    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory, problem -> {})) {
-      store.recordImports();
-      store.preventDowngrade(true);
-    }
-    SharedRaftLogStore.open(directory, problem -> {}).close();
-
-    try (Options options = new Options();
-        RocksDB db = RocksDB.openReadOnly(options, directory.toString())) {
-      assertThat(db.get(RaftLogKeys.format())).containsExactly(5);
-    }
-  }
-
   @Test
   void the_format_version_is_never_lowered() throws Exception {
     try (SharedRaftLogStore store = SharedRaftLogStore.open(directory, problem -> {})) {
       store.recordFormat(9);
       store.recordFormat(6);
-      store.recordImports();
+
       assertThat(store.formatVersion()).isEqualTo(9);
     }
     try (SharedRaftLogStore store = SharedRaftLogStore.open(directory, problem -> {})) {

@@ -56,18 +56,12 @@ record SimulatedRaftHost(
   }
 
   @Override
-  public void recordImports() {}
-
-  @Override
   public int formatVersion() {
     return 0; // no format is recorded
   }
 
   @Override
   public void recordFormat(int version) {}
-
-  @Override
-  public void preventDowngrade() {}
 
   @Override
   public void limitSnapshotRate(long bytesPerSecond) {}

@@ -208,16 +208,6 @@ final class Machine {
     }
 
     @Override
-    public boolean hasLinkLists() {
-      return true;
-    }
-
-    @Override
-    public boolean hasFormat10() {
-      return true;
-    }
-
-    @Override
     public long serverMillis() {
       return 0;
     }

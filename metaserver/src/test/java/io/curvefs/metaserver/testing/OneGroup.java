@@ -4,7 +4,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.PartitionPlacement;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.VolumeStorage;
-import io.curvefs.slice.PendingWrites;
+import io.curvefs.slice.FormatVersion;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -39,28 +39,8 @@ public record OneGroup(@Nullable VolumeStorage volumes) implements PartitionPlac
   }
 
   @Override
-  public boolean haveVersionEpochs() {
-    return true;
-  }
-
-  @Override
-  public boolean haveSessionRecovery() {
-    return true;
-  }
-
-  @Override
-  public boolean haveLeases() {
-    return true;
-  }
-
-  @Override
-  public boolean haveLinkLists() {
-    return true;
-  }
-
-  @Override
   public int formatVersion() {
-    return PendingWrites.REWRITES_FORMAT_VERSION;
+    return FormatVersion.CURRENT;
   }
 
   @Override

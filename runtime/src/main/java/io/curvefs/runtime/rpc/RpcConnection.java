@@ -52,7 +52,7 @@ final class RpcConnection {
   private final Bootstrap bootstrap;
   private final ClientCredentials credentials;
   private final Duration idleTimeout;
-  private final AtomicLong nextId = new AtomicLong();
+  private final AtomicLong nextId = new AtomicLong(RpcFrame.FIRST_ID);
 
   /** The pending or established connection. If null or failed, the next call reconnects. */
   @GuardedBy("this")
@@ -95,7 +95,7 @@ final class RpcConnection {
     }
     RpcFrame frame =
         new RpcFrame(
-            nextId.incrementAndGet(),
+            nextId.getAndIncrement(),
             RpcFrame.Kind.REQUEST,
             method,
             (int) Math.min(millis, Integer.MAX_VALUE),
@@ -302,7 +302,7 @@ final class RpcConnection {
     int millis = (int) OptionalTlsHandler.HANDSHAKE_TIMEOUT.toMillis();
     send(
         channel,
-        new RpcFrame(nextId.incrementAndGet(), RpcFrame.Kind.REQUEST, method, millis, request),
+        new RpcFrame(nextId.getAndIncrement(), RpcFrame.Kind.REQUEST, method, millis, request),
         reply,
         false);
     return reply;

@@ -16,7 +16,8 @@ import java.util.function.IntFunction;
  * One message on the wire: {@code length u32 | id u64 | kind u8 | method u8 | timeout millis u32 |
  * protobuf}. The length excludes its own field.
  *
- * @param id matches a reply to its request within one connection
+ * @param id matches a reply to its request within one connection. Its upper 16 bits are the
+ *     caller's {@link ProtocolVersion}
  * @param timeoutMillis the caller's timeout; requests only
  */
 record RpcFrame(long id, Kind kind, RpcMethod method, int timeoutMillis, MessageLite body) {
@@ -45,6 +46,15 @@ record RpcFrame(long id, Kind kind, RpcMethod method, int timeoutMillis, Message
   static final int BYTES_MAX = 32 << 20;
 
   static final int HEADER_BYTES = 8 + 1 + 1 + 4;
+
+  private static final int PROTOCOL_SHIFT = 48;
+
+  /** The id of a connection's first request. */
+  static final long FIRST_ID = (long) ProtocolVersion.CURRENT << PROTOCOL_SHIFT;
+
+  int protocol() {
+    return (int) (id >>> PROTOCOL_SHIFT);
+  }
 
   /** Encodes the frame into a buffer that the allocator returns for its size. */
   ByteBuf encode(IntFunction<ByteBuf> allocator) {

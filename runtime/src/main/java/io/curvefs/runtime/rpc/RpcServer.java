@@ -224,8 +224,9 @@ public final class RpcServer implements RpcListener {
     private void dispatch(ChannelHandlerContext context, RpcFrame request, Deadline deadline) {
       CompletableFuture<? extends MessageLite> handled;
       try {
+        ProtocolVersion.admit(request.protocol(), request.body());
         handled = handler.handle(request.method(), request.body(), deadline);
-      } catch (RuntimeException e) { // keep the connection open: it carries other requests too
+      } catch (ErrorCodeException | RuntimeException e) { // the connection carries other requests
         handled = CompletableFuture.failedFuture(e);
       }
       handled.whenComplete((reply, failure) -> sendReply(context, request, reply, failure));

@@ -31,7 +31,6 @@ public record SettingsWatcher(
 
   private static final Duration POLL_TIMEOUT = Duration.ofSeconds(20);
 
-  /** Also the interval at which a coordinator of release 0.5 rejects the polls. */
   private static final int RETRY_MILLIS = 2000;
 
   public void start() {

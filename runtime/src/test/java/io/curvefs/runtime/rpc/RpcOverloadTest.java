@@ -134,7 +134,9 @@ class RpcOverloadTest {
           CoordinateReply reply = CoordinateReply.newBuilder().setLeaseMillis(7).build();
           write(
               socket,
-              List.of(new RpcFrame(1, RpcFrame.Kind.REPLY, RpcMethod.COORDINATE, 0, reply)));
+              List.of(
+                  new RpcFrame(
+                      RpcFrame.FIRST_ID, RpcFrame.Kind.REPLY, RpcMethod.COORDINATE, 0, reply)));
 
           assertThat(renewed.get()).isEqualTo(reply);
           assertThat(unread).isNotDone();
@@ -189,7 +191,12 @@ class RpcOverloadTest {
               return completedFuture(large);
             });
     RpcFrame read =
-        new RpcFrame(1, RpcFrame.Kind.REQUEST, RpcMethod.READ, (int) timeout.toMillis(), READ);
+        new RpcFrame(
+            RpcFrame.FIRST_ID,
+            RpcFrame.Kind.REQUEST,
+            RpcMethod.READ,
+            (int) timeout.toMillis(),
+            READ);
     try (Socket socket = new Socket(server.host(), server.port())) {
       write(socket, Collections.nCopies(count, read));
       rejections.acquire();
@@ -321,9 +328,13 @@ class RpcOverloadTest {
         server, RpcMethod.HELLO, HelloRequest.getDefaultInstance(), HelloReply.class, timeout);
   }
 
-  private static RpcFrame helloReply(long id) {
+  private static RpcFrame helloReply(long number) {
     return new RpcFrame(
-        id, RpcFrame.Kind.REPLY, RpcMethod.HELLO, 0, HelloReply.getDefaultInstance());
+        RpcFrame.FIRST_ID + number - 1,
+        RpcFrame.Kind.REPLY,
+        RpcMethod.HELLO,
+        0,
+        HelloReply.getDefaultInstance());
   }
 
   private static byte[] encode(RpcFrame frame) {

@@ -7,6 +7,7 @@ import io.curvefs.proto.ErrorReply;
 import io.curvefs.runtime.rpc.ConnectionAcceptor;
 import io.curvefs.runtime.rpc.ConnectionAcceptor.ConnectionHandler;
 import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.ProtocolVersion;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcListener;
 import io.curvefs.runtime.rpc.RpcMethod;
@@ -68,6 +69,7 @@ final class SimulatedListener implements RpcListener {
     CompletableFuture<? extends MessageLite> handled;
     try {
       handler.authorize(method);
+      ProtocolVersion.admit(from.protocol, request);
       handled = handler.handle(method, request, Deadline.in(process, timeout));
     } catch (ErrorCodeException | RuntimeException e) {
       handled = CompletableFuture.failedFuture(e);

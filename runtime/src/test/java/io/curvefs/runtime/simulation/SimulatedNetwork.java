@@ -4,6 +4,7 @@ import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.ConnectionAcceptor;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.Network;
+import io.curvefs.runtime.rpc.ProtocolVersion;
 import io.curvefs.runtime.rpc.ReplyBacklog;
 import io.curvefs.runtime.rpc.RpcListener;
 import io.curvefs.runtime.rpc.RpcTransport;
@@ -48,10 +49,17 @@ public final class SimulatedNetwork {
 
   /** Returns a process's access to this network. */
   public Network of(SimulatedProcess process) {
+    return of(process, ProtocolVersion.CURRENT);
+  }
+
+  /**
+   * Like {@link #of(SimulatedProcess)}, for a process whose requests carry this protocol number.
+   */
+  public Network of(SimulatedProcess process, int protocol) {
     return new Network() {
       @Override
       public RpcTransport connect(int ioThreads, ClientCredentials credentials) {
-        return new SimulatedTransport(SimulatedNetwork.this, process);
+        return new SimulatedTransport(SimulatedNetwork.this, process, protocol);
       }
 
       @Override

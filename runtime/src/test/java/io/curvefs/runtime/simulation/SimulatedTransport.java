@@ -26,6 +26,8 @@ final class SimulatedTransport implements RpcTransport {
   private static final long REFUSAL_NANOS = 500_000;
   private static final int TRACED_CHARACTERS_MAX = 1500;
 
+  final int protocol;
+
   private final SimulatedNetwork network;
   private final SimulatedProcess process;
   private final Simulation simulation;
@@ -33,7 +35,8 @@ final class SimulatedTransport implements RpcTransport {
   private long callCount;
   private boolean isClosed;
 
-  SimulatedTransport(SimulatedNetwork network, SimulatedProcess process) {
+  SimulatedTransport(SimulatedNetwork network, SimulatedProcess process, int protocol) {
+    this.protocol = protocol;
     this.network = network;
     this.process = process;
     this.simulation = process.simulation();

@@ -2,7 +2,6 @@ package io.curvefs.space.device;
 
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.time.Duration;
 import java.util.Optional;
 
 /**
@@ -118,14 +117,6 @@ public interface BlockDevice extends ReadableDevice, AutoCloseable {
    */
   default boolean isSettled() {
     return true;
-  }
-
-  /**
-   * Returns how long this host may delay an abandoned write and still execute it, as far as the
-   * device reports; zero if it never does. The quarantine of freed blocks must be longer than this.
-   */
-  default Duration writeDelayMax() {
-    return Duration.ZERO;
   }
 
   /**

@@ -5,7 +5,6 @@ import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.Timestamp;
-import io.curvefs.slice.ImportSources;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -34,7 +33,7 @@ public record DumpHeader(
     @Nullable String release,
     List<DumpedSource> sources,
     @Nullable Integer writebackRetentionSeconds) {
-  /** The latest version of the dump format, which adds files with pending marks. */
+  /** The version that dumps are written in. All earlier ones can be loaded. */
   static final int VERSION_MAX = 6;
 
   public DumpHeader {
@@ -74,20 +73,6 @@ public record DumpHeader(
   /** Returns the sources whose keys must be given again after a load into this bucket. */
   public List<DumpedSource> sourcesWithoutKeys(ObjectStoreConfig store) {
     return sources.stream().filter(source -> source.needsKeys(store)).toList();
-  }
-
-  /** Returns the earliest version that can hold this header, so that older releases can load it. */
-  int version() {
-    if (sources.stream().map(DumpedSource::toSource).anyMatch(ImportSources::needsStoredId)) {
-      return 5;
-    }
-    if (sources.stream().anyMatch(source -> source.bucket().hasOptions())) {
-      return 4;
-    }
-    if (bucket != null && bucket.hasOptions()) {
-      return 3;
-    }
-    return sources.isEmpty() ? 1 : 2;
   }
 
   /** The location of the objects. It never includes access keys. */

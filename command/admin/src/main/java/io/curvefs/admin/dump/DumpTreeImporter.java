@@ -194,13 +194,12 @@ public final class DumpTreeImporter {
     }
   }
 
-  /** Older metaservers would drop the marks, and so turn their files into empty or partial ones. */
   private static void enablePendingMarks(MetaClient meta) throws IOException {
-    meta.pendingWrites().requireNoFormatHold("files that were not uploaded can be loaded");
+
     meta.pendingWrites().hold(() -> HeldJournal.newBuilder().setAcceptsWrites(true).build());
     if (!meta.pendingWrites().isEnabled()) {
       throw new IOException(
-          "some files were not uploaded yet, which needs all metaservers to be up and to support format version 9");
+          "some files were not uploaded yet, which needs all metaservers to be up ");
     }
   }
 
@@ -457,9 +456,7 @@ public final class DumpTreeImporter {
             .setType(FileType.DIRECTORY)
             .setUid(inode.getUid())
             .setGid(inode.getGid());
-    if (inode.getExtras().getSnapshot().getInfo().getCharged()) {
-      meta.enableSnapshotLimits();
-    }
+
     if (inode.getExtras().hasSnapshot()) {
       create.setSnapshot(DumpedInodeEntry.snapshotMark(inode));
     }
@@ -473,7 +470,7 @@ public final class DumpTreeImporter {
       new QuotaClient(meta).set(id, extras.getQuota());
     }
     if (extras.hasWriteback()) {
-      meta.pendingWrites().requireNoFormatHold("write-back directories can be loaded");
+
       clientFor(directory)
           .setAttributes(
               SetAttributes.newBuilder()

@@ -43,18 +43,10 @@ public final class DumpWriter {
    * @param out the output, which the caller must close
    */
   public DumpWriter(OutputStream out, DumpHeader header) throws IOException {
-    this(out, header, false);
-  }
-
-  /**
-   * @param hasPendingMarks whether files have them; earlier releases would load those as complete
-   */
-  public DumpWriter(OutputStream out, DumpHeader header, boolean hasPendingMarks)
-      throws IOException {
     this.out = new BufferedOutputStream(out, BUFFER_BYTES);
     JsonLineBuilder line =
         new JsonLineBuilder("curvefs_dump")
-            .raw("version", hasPendingMarks ? DumpHeader.VERSION_MAX : header.version())
+            .raw("version", DumpHeader.VERSION_MAX)
             .text("name", header.name())
             .text("uuid", header.uuid())
             .text("cluster", header.cluster())

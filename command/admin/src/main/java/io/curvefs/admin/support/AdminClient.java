@@ -23,6 +23,7 @@ import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.Network;
+import io.curvefs.runtime.rpc.ProtocolVersion;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.rpc.RpcTransport;
@@ -57,6 +58,7 @@ public final class AdminClient implements AutoCloseable {
   private final List<HostPort> servers;
   private final LeaderClient leaders;
   private volatile Routing routing = Routing.getDefaultInstance();
+  private volatile boolean isClusterChecked;
 
   /** Creates a client that uses the current user's tokens. */
   public AdminClient(List<HostPort> servers) {
@@ -107,13 +109,28 @@ public final class AdminClient implements AutoCloseable {
    */
   public CoordinateReply callCoordinator(CoordinateRequest.Builder request, Duration timeout)
       throws IOException {
+    if (!isClusterChecked && !request.hasGetRouting() && !request.hasListFs()) {
+      route("", timeout); // an older cluster must not get a request that changes something
+    }
+    CoordinateReply reply;
     try {
-      return await(
-          scheduler(),
-          call(COORDINATOR, RpcMethod.COORDINATE, request.build(), CoordinateReply.class, timeout));
+      reply =
+          await(
+              scheduler(),
+              call(
+                  COORDINATOR,
+                  RpcMethod.COORDINATE,
+                  request.build(),
+                  CoordinateReply.class,
+                  timeout));
     } catch (ErrorCodeException e) {
       throw KnownClusters.ofThisUser().explain(e, servers);
     }
+    if (reply.hasRouting()) {
+      ProtocolVersion.requireSupported(reply.getRouting());
+      isClusterChecked = true;
+    }
+    return reply;
   }
 
   /** Calls the coordinator with the default timeout. */

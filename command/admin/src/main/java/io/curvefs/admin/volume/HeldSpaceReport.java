@@ -2,7 +2,6 @@ package io.curvefs.admin.volume;
 
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.JsonObject;
-import io.curvefs.client.file.volume.HeldSpaceClient;
 import io.curvefs.client.file.volume.HostHold;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GetHeldSpace;
@@ -20,8 +19,7 @@ public record HeldSpaceReport(List<HostHold> holds) {
   public static HeldSpaceReport of(AdminClient client, Routing routing, Duration timeout)
       throws IOException {
     FileSystem fileSystem = routing.getFileSystem();
-    if (!fileSystem.hasVolumeStorage()
-        || routing.getFormatVersion() < HeldSpaceClient.FORMAT_VERSION) {
+    if (!fileSystem.hasVolumeStorage()) {
       return new HeldSpaceReport(List.of());
     }
     ReadRequest.Builder request =

@@ -8,7 +8,6 @@ import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.open.BlockDeviceFactory;
-import io.curvefs.space.format.QuarantinePeriod;
 import io.curvefs.space.format.VolumeHeader;
 import io.curvefs.space.format.VolumeHeaderOperations;
 import io.curvefs.space.format.VolumeHeaderOperations.OverwriteMode;
@@ -257,23 +256,6 @@ final class VolumeDeviceFormatter implements AutoCloseable {
     return ("cannot wipe the header on %s (%s): reuse the device with 'curvefs fs create"
             + " --force', or zero its first MiB")
         .formatted(device, failure.getMessage());
-  }
-
-  /** Returns the minimum quarantine period that can be determined from the devices. */
-  Duration minQuarantine() throws IOException {
-    Duration longest = Duration.ZERO;
-    for (BlockDevice device : devices.values()) {
-      Duration one = QuarantinePeriod.min(device);
-      longest = one.compareTo(longest) > 0 ? one : longest;
-    }
-    return longest;
-  }
-
-  /** See {@link QuarantinePeriod#require}. */
-  void requireQuarantine(int seconds, String option) throws IOException {
-    for (BlockDevice device : devices.values()) {
-      QuarantinePeriod.require(device, Duration.ofSeconds(seconds), option);
-    }
   }
 
   long bytes() {

@@ -4,8 +4,6 @@ import static io.curvefs.admin.volume.PoolSetUsage.text;
 
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.SettingsWait;
-import io.curvefs.client.file.volume.HeldSpaceClient;
-import io.curvefs.client.file.volume.RegisteredVolumeOpener;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -89,15 +87,7 @@ public final class VolumeProvisioner {
     long uuidPrefix = uuidPrefix(client, name);
     UUID uuid = new UUID(uuidPrefix, UUID.randomUUID().getLeastSignificantBits());
     try (VolumeDeviceFormatter devices = VolumeDeviceFormatter.open(uris)) {
-      int usual = quarantineSeconds(uris);
-      boolean needsTimeout = lacksWriteIntents(client);
-      int quarantine =
-          quarantineSeconds == null
-              ? Math.max(usual, needsTimeout ? (int) devices.minQuarantine().toSeconds() : 0)
-              : quarantineSeconds;
-      if (needsTimeout) {
-        devices.requireQuarantine(quarantine, "--quarantine");
-      }
+      int quarantine = quarantineSeconds == null ? quarantineSeconds(uris) : quarantineSeconds;
       devices.awaitOthers();
       List<FileSystem> known = all(client);
       Predicate<VolumeHeader> leftovers =
@@ -119,12 +109,7 @@ public final class VolumeProvisioner {
             create(client, request.setUuid(uuid.toString()), storage);
           });
       return "created '%s' on %s (%s)"
-              .formatted(name, devices.names(), ByteSize.text(devices.bytes()))
-          + (quarantineSeconds == null && quarantine > usual
-              ? ("; freed space is quarantined for %d s because its devices can delay writes that"
-                      + " long: map them with a shorter timeout to allow %d")
-                  .formatted(quarantine, usual)
-              : "");
+          .formatted(name, devices.names(), ByteSize.text(devices.bytes()));
     }
   }
 
@@ -133,11 +118,6 @@ public final class VolumeProvisioner {
       throws IOException {
     client.callCoordinator(
         CoordinateRequest.newBuilder().setCreateFs(request.setVolumeStorage(storage)), TIMEOUT);
-  }
-
-  /** Whether mounts will have only the quarantine against late writes. */
-  private static boolean lacksWriteIntents(AdminClient client) throws IOException {
-    return !HeldSpaceClient.isSupported(client.route("", TIMEOUT));
   }
 
   /** Returns the default quarantine period for these volumes. */
@@ -288,9 +268,7 @@ public final class VolumeProvisioner {
       }
       devices.requireUnused(all(client), leftovers);
       int quarantine = fileSystem.getVolumeStorage().getQuarantineSeconds();
-      if (lacksWriteIntents(client)) {
-        devices.requireQuarantine(quarantine, RegisteredVolumeOpener.quarantineCommand(name));
-      }
+
       if (quarantine < quarantineSeconds(wanted)) {
         System.err.printf(
             "curvefs: the quarantine of '%s' is only %d s: if the new storage can be"
@@ -372,9 +350,7 @@ public final class VolumeProvisioner {
     Volume volume = chosen(fileSystem, which).get(0);
     try (BlockDevice device = BlockDeviceFactory.open(uri, DeviceOptions.DEFAULT)) {
       VolumeHeaderOperations.check(device, identity(fileSystem, volume));
-      if (lacksWriteIntents(client)) {
-        RegisteredVolumeOpener.requireSafeQuarantine(device, fileSystem);
-      }
+
       put(client, name, List.of(volume.toBuilder().setUri(uri).build()));
       return "volume %d of '%s' is at %s; mounts switch to it when the old address fails"
           .formatted(volume.getNumber(), name, device.name());

@@ -10,6 +10,7 @@ import io.curvefs.proto.ServerStatsReply;
 import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.ConnectionAcceptor;
 import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.ProtocolVersion;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcHandler;
 import io.curvefs.runtime.rpc.RpcServer;
@@ -54,6 +55,7 @@ class ClusterStatusCollectorTest {
       CoordinateReply.Builder reply = CoordinateReply.newBuilder();
       reply
           .getRoutingBuilder()
+          .setProtocol(ProtocolVersion.CURRENT)
           .addServersBuilder()
           .setId(1)
           .setHost("127.0.0.1")

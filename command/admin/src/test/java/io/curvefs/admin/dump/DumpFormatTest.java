@@ -132,7 +132,7 @@ class DumpFormatTest {
 
   @Test
   void the_format_is_frozen() throws IOException {
-    assertThat(new String(write(ENTRIES), UTF_8)).isEqualTo(GOLDEN);
+    assertWrittenAs(write(ENTRIES), GOLDEN);
     assertThat(read(GOLDEN.getBytes(UTF_8))).isEqualTo(ENTRIES);
     assertThat(reader(GOLDEN.getBytes(UTF_8)).header()).isEqualTo(HEADER);
   }
@@ -168,7 +168,7 @@ class DumpFormatTest {
   }
 
   @Test
-  void version_3_with_bucket_options_is_frozen() throws IOException {
+  void bucket_options_are_frozen() throws IOException {
     BucketOptions options =
         BucketOptions.newBuilder()
             .setSse("kms")
@@ -196,7 +196,7 @@ class DumpFormatTest {
     byte[] dump = write(header, List.of(ROOT));
 
     assertThat(new String(dump, UTF_8))
-        .startsWith("{\"type\":\"curvefs_dump\",\"version\":3,")
+        .startsWith("{\"type\":\"curvefs_dump\",\"version\":6,")
         .contains(
             "\"addressing_style\":\"path\",\"sse\":\"kms\",\"sse_kms_key_id\":\"alias/train\","
                 + "\"storage_class\":\"STANDARD_IA\",\"requester_pays\":true,");
@@ -204,7 +204,7 @@ class DumpFormatTest {
   }
 
   @Test
-  void version_4_with_a_requester_pays_source_is_frozen() throws IOException {
+  void a_requester_pays_source_is_frozen() throws IOException {
     ImportSource.Builder source = ImportSource.newBuilder().setId(ImportSources.id("", "paid", ""));
     source
         .getStoreBuilder()
@@ -232,7 +232,7 @@ class DumpFormatTest {
     byte[] dump = write(header, List.of(ROOT));
 
     assertThat(new String(dump, UTF_8))
-        .startsWith("{\"type\":\"curvefs_dump\",\"version\":4,")
+        .startsWith("{\"type\":\"curvefs_dump\",\"version\":6,")
         .contains("\"requester_pays\":true,\"prefix\":\"\"");
     assertThat(reader(dump).header().sources())
         .map(DumpedSource::toSource)
@@ -307,7 +307,7 @@ class DumpFormatTest {
             extents("/f", piece(0, 0, SLICE), new DumpEntry.ChunkExtent(1, imported.build())));
     byte[] golden = GOLDEN_WITH_IMPORTS.getBytes(UTF_8);
 
-    assertThat(new String(write(header, entries), UTF_8)).isEqualTo(GOLDEN_WITH_IMPORTS);
+    assertWrittenAs(write(header, entries), GOLDEN_WITH_IMPORTS);
     assertThat(read(golden)).isEqualTo(entries);
     assertThat(reader(golden).header()).isEqualTo(header);
     assertRefused(
@@ -471,6 +471,15 @@ class DumpFormatTest {
     }
     writer.end();
     return bytes.toByteArray();
+  }
+
+  /** A new dump differs from an earlier one only in its version, and so in its checksum. */
+  private static void assertWrittenAs(byte[] dump, String earlier) throws IOException {
+    String checksum = "\"sha256\":\"\\w+";
+    assertThat(new String(dump, UTF_8).replaceFirst(checksum, ""))
+        .isEqualTo(
+            earlier.replaceFirst("\"version\":\\d", "\"version\":6").replaceFirst(checksum, ""));
+    assertThat(read(dump)).isEqualTo(read(earlier.getBytes(UTF_8)));
   }
 
   private static DumpReader reader(byte[] dump) throws IOException {

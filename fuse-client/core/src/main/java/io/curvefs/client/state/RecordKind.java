@@ -90,10 +90,7 @@ public enum RecordKind {
   /** Volumes: Raft group, and the session and number of its last grant, or 0 before the first. */
   LAST_GRANT(22),
 
-  /**
-   * Volumes: Raft group, session, the highest grant number to return, and when to do so, in
-   * nanoseconds of CLOCK_BOOTTIME.
-   */
+  /** Volumes: Raft group, session, the highest grant number to return. */
   BLOCKS_TO_RETURN(23),
 
   /** A directory in the kernel: node id, the parent's node id, the FNV-1a hash of its name or 0. */

@@ -30,7 +30,7 @@ record FileRewrites(
 
   boolean mayKeepContent(SetAttributes.Builder set) {
     PendingWriteClient marks = meta.pendingWrites();
-    return set.hasLength() && set.getLength() == 0 && marks.isEnabled() && marks.hasFormat10();
+    return set.hasLength() && set.getLength() == 0 && marks.isEnabled();
   }
 
   void beforeTruncation(SetAttributes.Builder set) throws IOException {

@@ -45,7 +45,7 @@ class LateDataTest extends WritebackFixture {
   void create() throws Exception {
     file = write("download", new byte[0]);
     awaitThat(
-        "the leader knows of format version 10",
+        "the leader orders writes",
         () -> {
           other.vfs.attributes().set(set(file).setLength(0));
           return other.meta.reads().chunks(file, 0, 1).getInodes(0).hasHistory();

@@ -355,7 +355,7 @@ class SharedLogTest extends WritebackFixture {
   }
 
   @Test
-  void the_metaserver_warns_once_if_an_older_mount_overwrites_an_append() throws Exception {
+  void the_metaserver_warns_once_if_another_mount_overwrites_an_append() throws Exception {
     Logger logger = (Logger) LoggerFactory.getLogger(RecentAppends.class);
     ListAppender<ILoggingEvent> events = new ListAppender<>();
     events.start();

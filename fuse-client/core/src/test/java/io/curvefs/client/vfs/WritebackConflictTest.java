@@ -43,7 +43,7 @@ class WritebackConflictTest extends WritebackFixture {
     theirs = other.vfs.handles().createOpen(CALLER, other.vfs.root(), name("file"), 0644).handle();
     file = other.vfs.handles().inodeOf(theirs);
     awaitThat(
-        "the leader knows of format version 10",
+        "the leader orders writes",
         () -> {
           other.vfs.attributes().set(set(file).setLength(0));
           return other.meta.reads().chunks(file, 0, 1).getInodes(0).hasHistory();

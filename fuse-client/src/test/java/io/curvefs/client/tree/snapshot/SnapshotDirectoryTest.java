@@ -27,21 +27,16 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.CommitExtents;
-import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
-import io.curvefs.proto.KeepOpenReply;
-import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.Preallocate;
 import io.curvefs.proto.Quota;
 import io.curvefs.proto.QuotaUse;
-import io.curvefs.proto.ReadReply;
-import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.RemoveTree;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetSecurityAttributes;
@@ -51,7 +46,6 @@ import io.curvefs.proto.SnapshotMark;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.Xattr;
-import io.curvefs.runtime.rpc.RpcMethod;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -310,56 +304,6 @@ class SnapshotDirectoryTest {
         () -> ofJob.unlink(ROOT, f0),
         () -> ofJob.rename(ROOT, sub, ROOT, NEW),
         () -> ofJob.create(directory(top, NEW)));
-  }
-
-  /** Returns the open of an older mount in a new session, as it is sent for writing. */
-  private ReadRequest.Builder olderOpen(InodeId file, boolean readOnly) throws IOException {
-    CoordinateRequest.Builder session = CoordinateRequest.newBuilder();
-    session
-        .getOpenSessionBuilder()
-        .setFileSystem("fs" + number)
-        .getSessionBuilder()
-        .setReadOnly(readOnly);
-    ReadRequest.Builder open = ReadRequest.newBuilder();
-    open.getOpenBuilder().setInode(file.value());
-    open.getTargetBuilder()
-        .setGroup(mount.meta.groupOf(file).value())
-        .setFileSystem(mount.meta.fileSystem().getId())
-        .setSession(cluster.coordinate(session).getSession());
-    return open;
-  }
-
-  private static int inodesOpened(ReadRequest.Builder open, Duration timeout) throws IOException {
-    RaftGroupId group = new RaftGroupId(open.getTarget().getGroup());
-    return cluster
-        .call(group, RpcMethod.READ, open.build(), ReadReply.class, timeout)
-        .getInodesCount();
-  }
-
-  @Test
-  void an_older_mount_opens_files_of_a_snapshot_only_for_reading() throws IOException {
-    InodeId file = namespace.fetchChild(publish(), name("f0"));
-    InodeId live = namespace.mutator().create(directory(ROOT, NEW).setType(FileType.REGULAR)).id();
-    Duration timeout = Duration.ofMinutes(1);
-    assertThat(inodesOpened(olderOpen(live, false), timeout)).isOne();
-    assertThat(inodesOpened(olderOpen(file, true), timeout)).isOne();
-
-    ReadRequest.Builder open = olderOpen(file, false);
-    assertThatThrownBy(() -> inodesOpened(open, Duration.ofMillis(500)))
-        .as("a reader's only retry must follow the report")
-        .isInstanceOfSatisfying(
-            ErrorCodeException.class,
-            e -> assertThat(e.errorCode()).isNotEqualTo(ErrorCode.ESTALE));
-    KeepOpenRequest report =
-        KeepOpenRequest.newBuilder().setTarget(open.getTarget()).setFullList(true).build();
-    long term =
-        cluster
-            .call(
-                mount.meta.groupOf(file), RpcMethod.KEEP_OPEN, report, KeepOpenReply.class, timeout)
-            .getTerm();
-
-    assertFail(ErrorCode.ESTALE, () -> inodesOpened(open, timeout));
-    assertThat(inodesOpened(open.setLease(term << 32), timeout)).isOne();
   }
 
   @Test

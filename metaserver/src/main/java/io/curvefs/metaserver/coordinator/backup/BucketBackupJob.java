@@ -9,8 +9,6 @@ import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
 import io.curvefs.metaserver.coordinator.leader.PeriodicCoordinatorJob;
 import io.curvefs.metaserver.coordinator.table.BucketBackupChanges;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.ServerFeatureGate;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.proto.BackUpNowReply;
 import io.curvefs.proto.BackUpNowRequest;
@@ -261,9 +259,7 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
               .setFileSystem(fileSystem.getId())
               .setIntervalSeconds(request.getSeconds());
           return coordinator.change(
-              term,
-              BucketBackupChanges.raising(change, tables),
-              outcome -> tables.noSuchFileSystem(fileSystem.getName()));
+              term, change, outcome -> tables.noSuchFileSystem(fileSystem.getName()));
         });
   }
 
@@ -272,8 +268,7 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
       throws ErrorCodeException {
     FileSystem fileSystem = tables.requireFileSystem(request.getFileSystem());
     BucketBackupChanges.requireEligible(fileSystem);
-    ServerFeatureGate.requireAllReported(
-        tables, ServerFeatures.FORMAT_7, "backups can be written to the bucket");
+
     Attempt attempt = attemptsOf(fileSystem).findOrRequest(request);
     if (!attempt.error.isEmpty()) {
       throw new ErrorCodeException(

@@ -6,7 +6,6 @@ import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.leader.HoldLeases.HoldKey;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
 import io.curvefs.metaserver.store.HoldKeys;
 import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.proto.BackupReferences;
@@ -69,16 +68,11 @@ public record HoldService(Coordinator coordinator) {
               || change.getLimitSeconds() < 0) {
             throw new ErrorCodeException(ErrorCode.BAD_REQUEST);
           }
-          boolean recordsManual =
-              change.hasPublished() && FormatVersionGate.VERSION_8.isSupported(tables);
+
           CoordinatorChange.Builder entry =
               CoordinatorChange.newBuilder()
-                  .setChangeHolds(change.toBuilder().setRecordsManual(recordsManual));
-          return coordinator.propose(
-              term,
-              FormatVersionGate.VERSION_7.raising(
-                  entry, tables, "objects can be held for backups and snapshots"),
-              outcome -> reply(change, outcome));
+                  .setChangeHolds(change.toBuilder().setRecordsManual(change.hasPublished()));
+          return coordinator.propose(term, entry, outcome -> reply(change, outcome));
         });
   }
 

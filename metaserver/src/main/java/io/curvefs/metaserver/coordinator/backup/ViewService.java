@@ -9,7 +9,6 @@ import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.leader.HoldLeases;
 import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectHold;
@@ -101,7 +100,7 @@ public final class ViewService {
       case OPEN -> {
         CompletableFuture<OpenView> view = recent.get(key);
         if (view == null) {
-          requireSupport(tables, fileSystem);
+          requireBucket(fileSystem);
           if (!gap.admits(now, held)) {
             yield CompletableFuture.completedFuture(
                 waiting("garbage collection must run between snapshots"));
@@ -139,16 +138,10 @@ public final class ViewService {
     };
   }
 
-  private static void requireSupport(CoordinatorTables tables, FileSystem fileSystem)
-      throws ErrorCodeException {
+  private static void requireBucket(FileSystem fileSystem) throws ErrorCodeException {
     if (fileSystem.hasVolumeStorage()) {
       throw new ErrorCodeException(
           ErrorCode.EOPNOTSUPP, "snapshots need a file system in a bucket");
-    }
-    if (!FormatVersionGate.VERSION_7.isSupported(tables)) {
-      throw new ErrorCodeException(
-          ErrorCode.EOPNOTSUPP,
-          "a metaserver runs a version without snapshots: upgrade all metaservers");
     }
   }
 

@@ -5,7 +5,6 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
-import io.curvefs.metaserver.coordinator.table.BucketOptionsGate;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
 import io.curvefs.metaserver.coordinator.table.ReadOnlyKeyChanges;
 import io.curvefs.metaserver.store.UnownedBucketMarker;
@@ -74,9 +73,9 @@ public final class BucketRequestHandler {
     CoordinatorTables tables = jobs.readTables();
     FileSystem fileSystem = tables.requireFileSystem(request.getFileSystem());
     if (!request.hasKeys() && !fileSystem.hasReadOnlyKeys()) {
-      return; // nothing to remove, so the format version stays
+      return; // nothing to remove
     }
-    CoordinatorChange.Builder change = ReadOnlyKeyChanges.validated(request, fileSystem, tables);
+    CoordinatorChange.Builder change = ReadOnlyKeyChanges.validated(request, fileSystem);
     ReadOnlyKeyChanges.verify(buckets::verifyReadable, fileSystem, request.getKeys());
     if (steps.propose(leaderTerm, change).getKind() != CoordinatorOutcome.Kind.DONE) {
       throw coordinator.tables().noSuchFileSystem(fileSystem.getName());
@@ -205,16 +204,7 @@ public final class BucketRequestHandler {
                     .setFileSystem(fileSystem.getId())
                     .setObjectStore(store)
                     .addAllMovedSources(movedSources));
-    if (!movedSources.isEmpty()) {
-      change =
-          ImportSourceRequestHandler.checkedMove(
-              change, fileSystem, movedSources, coordinator.tables());
-    }
-    if (!store.getOptions().equals(fileSystem.getObjectStore().getOptions())) {
-      CoordinatorTables tables = coordinator.tables();
-      change =
-          BucketOptionsGate.checked(change, store, tables.sessionsOf(fileSystem.getId()), tables);
-    }
+    ImportSourceRequestHandler.validateMove(fileSystem, movedSources, coordinator.tables());
     CoordinatorOutcome outcome = steps.propose(leaderTerm, change);
     if (outcome.getKind() != CoordinatorOutcome.Kind.DONE) {
       throw coordinator.tables().noSuchFileSystem(fileSystem.getName());

@@ -6,7 +6,6 @@ import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
 import io.curvefs.metaserver.coordinator.table.ResourceNames;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.BindCacheCluster;
 import io.curvefs.proto.BindCacheClusterRequest;
 import io.curvefs.proto.CacheCluster;
@@ -60,7 +59,10 @@ public record CacheClusterRequestHandler(Coordinator coordinator) {
       throws ErrorCodeException {
     String name = request.getName();
     PutCacheCluster.Builder put =
-        PutCacheCluster.newBuilder().setCluster(checked(request)).setReplace(request.getReplace());
+        PutCacheCluster.newBuilder()
+            .setCluster(checked(request))
+            .setReplace(request.getReplace())
+            .setBasedOn(request.getBasedOn());
     return coordinator.read(
         tables -> {
           if (tables.cacheCluster(name) == null && tables.cacheClusters().size() >= CLUSTERS_MAX) {
@@ -69,9 +71,7 @@ public record CacheClusterRequestHandler(Coordinator coordinator) {
                     + CLUSTERS_MAX
                     + " memcached clusters is reached: remove one first with 'curvefs cachecluster remove'");
           }
-          if (tables.serversWithout(ServerFeatures.CACHE_CLUSTER_VERSIONS).isEmpty()) {
-            put.setBasedOn(request.getBasedOn());
-          }
+
           return coordinator.change(
               reign,
               CoordinatorChange.newBuilder().setPutCacheCluster(put),

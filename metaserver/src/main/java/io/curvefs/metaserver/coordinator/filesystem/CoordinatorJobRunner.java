@@ -21,6 +21,7 @@ import io.curvefs.proto.Outcome;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.PurgeFileSystem;
 import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.FormatVersion;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.HashMap;
@@ -128,6 +129,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
     steps.propose(
         leaderTerm,
         CoordinatorChange.newBuilder()
+            .setFormatVersion(FormatVersion.PREVIOUS)
             .setFormCluster(FormCluster.newBuilder().setUuid(uuid).addAllGroups(firstGroups)));
     log.info("formed cluster {} with {} data groups", uuid, firstGroups.size());
   }

@@ -6,9 +6,7 @@ import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
 import io.curvefs.metaserver.coordinator.table.BucketBackupChanges;
-import io.curvefs.metaserver.coordinator.table.BucketOptionsGate;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
 import io.curvefs.metaserver.coordinator.table.IdFloors;
 import io.curvefs.metaserver.coordinator.table.ReadOnlyKeyChanges;
 import io.curvefs.metaserver.coordinator.table.ResourceNames;
@@ -99,24 +97,12 @@ public final class FileSystemRequestHandler {
               .build();
       ReadOnlyKeyChanges.verify(buckets::verifyReadable, wanted, wanted.getReadOnlyKeys());
     }
-    if (request.getSmallWrites()
-        && SmallWritesStates.isEligible(wanted)
-        && FormatVersionGate.VERSION_7.isSupported(coordinator.tables())) {
+    if (request.getSmallWrites() && SmallWritesStates.isEligible(wanted)) {
       wanted = SmallWritesChanges.enabledFromStart(wanted);
     }
     CoordinatorChange.Builder change =
-        BucketOptionsGate.checked(
-            IdFloors.create(wanted, request.getSliceSecondsMin(), tables, coordinator.idSeconds()),
-            wanted.getObjectStore(),
-            List.of(),
-            coordinator.tables());
-    if (wanted.hasSmallWrites()) {
-      change = SmallWritesRequestHandler.raising(change, coordinator.tables());
-    }
-    if (wanted.hasReadOnlyKeys()) {
-      change = ReadOnlyKeyChanges.raising(change, coordinator.tables());
-    }
-    BucketBackupChanges.enableIfSupported(change, request, coordinator.tables());
+        IdFloors.create(wanted, request.getSliceSecondsMin(), coordinator.idSeconds());
+    BucketBackupChanges.enable(change, request);
     CoordinatorOutcome outcome = steps.propose(leaderTerm, change);
     if (outcome.getKind() == CoordinatorOutcome.Kind.NAME_TAKEN) {
       throw nameTaken(request.getName());
@@ -241,28 +227,9 @@ public final class FileSystemRequestHandler {
           set.setFileSystem(tables.requireFileSystem(name).getId());
           return coordinator.change(
               leaderTerm,
-              FormatVersionGate.VERSION_9.raising(
-                  CoordinatorChange.newBuilder().setSetWritebackRetention(set),
-                  tables,
-                  "the write-back retention can be set"),
+              CoordinatorChange.newBuilder().setSetWritebackRetention(set),
               outcome -> coordinator.tables().noSuchFileSystem(name));
         });
-  }
-
-  /**
-   * Keeps out the metaservers that lack a feature which a client is about to use.
-   *
-   * @param what see {@link FormatVersionGate#raising}
-   */
-  public CompletableFuture<CoordinateReply> raiseFormatVersion(
-      LeaderTerm leaderTerm, String name, FormatVersionGate gate, String what) {
-    return coordinator.read(
-        tables ->
-            coordinator.change(
-                leaderTerm,
-                gate.raising(
-                    CoordinatorChange.newBuilder().setRaiseFormatVersion(true), tables, what),
-                outcome -> coordinator.tables().noSuchFileSystem(name)));
   }
 
   /** Validates a trash retention period, which may be at most ten years. */

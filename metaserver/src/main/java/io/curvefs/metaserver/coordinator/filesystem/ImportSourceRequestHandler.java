@@ -5,9 +5,6 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
-import io.curvefs.metaserver.coordinator.table.ServerFeatureGate;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.proto.CoordinateReply;
@@ -67,11 +64,9 @@ public record ImportSourceRequestHandler(Coordinator coordinator) {
                 ErrorCode.EOPNOTSUPP,
                 "cannot import into '" + name + "': " + ImportSources.NOT_ON_VOLUMES);
           }
-          requireSupport(tables);
+
           requireOutsideFileSystems(tables, given);
-          if (!request.getKnowsMovedSources()) {
-            requireNotMoved(fileSystem, given);
-          }
+
           ImportSource.Builder source = given.toBuilder().setNonce(newNonce());
           if (!request.getRestores()) {
             source.setId(ImportSources.idIn(fileSystem, given)).clearFormerLocations();
@@ -100,12 +95,7 @@ public record ImportSourceRequestHandler(Coordinator coordinator) {
               PutSource.newBuilder().setFileSystem(fileSystem.getId()).setSource(source);
           CoordinatorChange.Builder change = CoordinatorChange.newBuilder().setPutSource(put);
           return coordinator.propose(
-              leaderTerm,
-              request.getRestores()
-                  ? FormatVersionGate.VERSION_8.raising(
-                      change, tables, "moved sources can be loaded")
-                  : change,
-              outcome -> stored(outcome, name, source.build()));
+              leaderTerm, change, outcome -> stored(outcome, name, source.build()));
         });
   }
 
@@ -119,13 +109,10 @@ public record ImportSourceRequestHandler(Coordinator coordinator) {
               MoveSources.newBuilder()
                   .setFileSystem(fileSystem.getId())
                   .addAllSources(targets(fileSystem, request.getSourcesList(), grant));
+          validateMove(fileSystem, request.getSourcesList(), tables);
           return coordinator.change(
               leaderTerm,
-              checkedMove(
-                  CoordinatorChange.newBuilder().setMoveSources(move),
-                  fileSystem,
-                  request.getSourcesList(),
-                  tables),
+              CoordinatorChange.newBuilder().setMoveSources(move),
               outcome -> coordinator.tables().noSuchFileSystem(name));
         });
   }
@@ -162,12 +149,8 @@ public record ImportSourceRequestHandler(Coordinator coordinator) {
         && registered.getProfile().equals(given.getProfile());
   }
 
-  /** Returns a change that moves sources, marked with the format version that it needs. */
-  static CoordinatorChange.Builder checkedMove(
-      CoordinatorChange.Builder change,
-      FileSystem fileSystem,
-      List<ImportSource> targets,
-      CoordinatorTables tables)
+  static void validateMove(
+      FileSystem fileSystem, List<ImportSource> targets, CoordinatorTables tables)
       throws ErrorCodeException {
     for (ImportSource target : targets) {
       if (ImportSources.find(fileSystem, target.getId())
@@ -181,7 +164,6 @@ public record ImportSourceRequestHandler(Coordinator coordinator) {
       validate(target);
       requireOutsideFileSystems(tables, target);
     }
-    return FormatVersionGate.VERSION_8.raising(change, tables, "sources can be moved");
   }
 
   private CoordinateReply stored(CoordinatorOutcome outcome, String name, ImportSource source)
@@ -214,7 +196,7 @@ public record ImportSourceRequestHandler(Coordinator coordinator) {
               RemoveSource.newBuilder()
                   .setFileSystem(tables.requireFileSystem(name).getId())
                   .setSource(request.getSource());
-          requireSupport(tables);
+
           return coordinator.change(
               leaderTerm,
               CoordinatorChange.newBuilder().setRemoveSource(remove),
@@ -244,28 +226,10 @@ public record ImportSourceRequestHandler(Coordinator coordinator) {
     }
   }
 
-  /**
-   * Every import registers its source first. An older one may run on an older mount, which would
-   * not recognize the files of a moved source, and replace them.
-   */
-  private static void requireNotMoved(FileSystem fileSystem, ImportSource source)
-      throws ErrorCodeException {
-    if (!ImportSources.beforeMoves(fileSystem, source).isEmpty()) {
-      throw new ErrorCodeException(
-          ErrorCode.WRONG_STATE,
-          "the source of %s has moved: run the command with curvefs 0.5 or later"
-              .formatted(ImportSources.url(source)));
-    }
-  }
-
   private static ByteString newNonce() {
     byte[] nonce = new byte[NONCE_BYTES];
     RANDOM.nextBytes(nonce);
     return ByteString.copyFrom(nonce);
-  }
-
-  private static void requireSupport(CoordinatorTables tables) throws ErrorCodeException {
-    ServerFeatureGate.requireAllReported(tables, ServerFeatures.IMPORTS, "files can be imported");
   }
 
   /** Rejects a source among a file system's own objects, which garbage collection deletes. */

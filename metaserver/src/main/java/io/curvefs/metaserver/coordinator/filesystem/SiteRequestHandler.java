@@ -5,7 +5,6 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
 import io.curvefs.metaserver.coordinator.table.ResourceNames;
 import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.objectstore.S3Location;
@@ -48,7 +47,7 @@ public record SiteRequestHandler(Coordinator coordinator) {
                   .setReplace(request.getReplace());
           return coordinator.change(
               term,
-              raising(CoordinatorChange.newBuilder().setPutSite(put), tables),
+              CoordinatorChange.newBuilder().setPutSite(put),
               outcome ->
                   switch (outcome.getKind()) {
                     case NO_CACHE_CLUSTER ->
@@ -77,15 +76,10 @@ public record SiteRequestHandler(Coordinator coordinator) {
           return coordinator
               .change(
                   term,
-                  raising(CoordinatorChange.newBuilder().setRemoveSite(remove), tables),
+                  CoordinatorChange.newBuilder().setRemoveSite(remove),
                   outcome -> coordinator.tables().noSuchFileSystem(fileSystem.getName()))
               .whenComplete((reply, failure) -> term.siteReads().remove(fileSystem.getId(), name));
         });
-  }
-
-  private static CoordinatorChange.Builder raising(
-      CoordinatorChange.Builder change, CoordinatorTables tables) throws ErrorCodeException {
-    return FormatVersionGate.VERSION_8.raising(change, tables, "sites can be changed");
   }
 
   private static void validate(Site site, FileSystem fileSystem) throws ErrorCodeException {

@@ -34,8 +34,8 @@ import org.slf4j.LoggerFactory;
  * <p>Invariant: the state becomes DRAINED only after every group of the file system has fenced the
  * epoch and then uploaded its backlog.
  *
- * <p>Small writes resume only some seconds after an older client was last told to wait, so that all
- * waiting clients share one drain.
+ * <p>Small writes resume only some seconds after a command was last told to wait for a drain, so
+ * that its retry finds them drained.
  */
 public final class SmallWritesJob extends PeriodicCoordinatorJob {
   private static final Logger log = LoggerFactory.getLogger(SmallWritesJob.class);

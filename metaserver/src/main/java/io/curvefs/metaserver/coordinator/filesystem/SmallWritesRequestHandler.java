@@ -5,14 +5,11 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
-import io.curvefs.metaserver.coordinator.table.SmallWritesChanges;
 import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome.Kind;
 import io.curvefs.proto.FileSystem;
-import io.curvefs.proto.HeartbeatRequest;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.SetBucketRequest;
 import io.curvefs.proto.SetSessionSupport;
@@ -23,13 +20,9 @@ import java.util.concurrent.CompletableFuture;
 
 /**
  * Switches small writes on and off, and delays the requests that need all data in the bucket. Those
- * fail with BUSY until the backlog is uploaded, which clients of every release retry. Non-blocking.
+ * fail with BUSY until the backlog is uploaded. Non-blocking.
  */
 public record SmallWritesRequestHandler(Coordinator coordinator, SmallWritesJob job) {
-  static CoordinatorChange.Builder raising(
-      CoordinatorChange.Builder change, CoordinatorTables tables) throws ErrorCodeException {
-    return FormatVersionGate.VERSION_7.raising(change, tables, "small writes can be switched on");
-  }
 
   public CompletableFuture<CoordinateReply> set(
       LeaderTerm term, CoordinatorTables tables, SetSmallWritesRequest request)
@@ -46,7 +39,7 @@ public record SmallWritesRequestHandler(Coordinator coordinator, SmallWritesJob 
                     .setEnabled(request.getEnabled()));
     return coordinator.propose(
         term,
-        request.getEnabled() ? raising(change, tables) : change,
+        change,
         outcome -> {
           if (outcome.getKind() == Kind.WRONG_STATE) {
             throw new ErrorCodeException(
@@ -81,20 +74,6 @@ public record SmallWritesRequestHandler(Coordinator coordinator, SmallWritesJob 
     }
   }
 
-  /** Checks a session before it is proposed, so that waiting clients cause no log entries. */
-  public void requireAdmissible(FileSystem fileSystem, boolean inlineBlocks)
-      throws ErrorCodeException {
-    if (!SmallWritesChanges.admits(fileSystem, inlineBlocks)) {
-      throw suspendForOlderClient(fileSystem);
-    }
-  }
-
-  /** Starts a drain, and returns the error that makes the client retry. */
-  public ErrorCodeException suspendForOlderClient(FileSystem fileSystem) {
-    job.suspend(fileSystem);
-    return busy(fileSystem, "this older version of curvefs cannot connect while");
-  }
-
   private ErrorCodeException busy(FileSystem fileSystem, String start) {
     return new ErrorCodeException(
         ErrorCode.BUSY,
@@ -106,32 +85,22 @@ public record SmallWritesRequestHandler(Coordinator coordinator, SmallWritesJob 
   }
 
   /**
-   * Records whether a session's current worker can read inline blocks. A worker serves nothing
-   * before its first heartbeat succeeds, so a downgraded one waits here for the drain.
+   * For 0.9, whose coordinator does not record that a session can read inline blocks before they
+   * are switched on.
    */
-  public CompletableFuture<?> recordWorker(
-      LeaderTerm term, CoordinatorTables tables, HeartbeatRequest heartbeat)
-      throws ErrorCodeException {
-    boolean inlineBlocks = heartbeat.getWorker().getInlineBlocks();
-    Session session = tables.session(heartbeat.getSession());
+  public CompletableFuture<?> recordSupport(LeaderTerm term, CoordinatorTables tables, int id) {
+    Session session = tables.session(id);
     FileSystem fileSystem =
-        session == null || session.getInlineBlocks() == inlineBlocks
+        session == null || session.getInlineBlocks()
             ? null
             : tables.fileSystem(session.getFileSystem());
     if (fileSystem == null || !fileSystem.hasSmallWrites()) {
       return CompletableFuture.completedFuture(null);
     }
-    requireAdmissible(fileSystem, inlineBlocks);
-    return coordinator.change(
+    return coordinator.propose(
         term,
         CoordinatorChange.newBuilder()
             .setSetSessionSupport(
-                SetSessionSupport.newBuilder()
-                    .setSession(heartbeat.getSession())
-                    .setInlineBlocks(inlineBlocks)),
-        outcome ->
-            outcome.getKind() == Kind.NOT_DRAINED
-                ? suspendForOlderClient(fileSystem)
-                : new ErrorCodeException(ErrorCode.SESSION_EXPIRED));
+                SetSessionSupport.newBuilder().setSession(id).setInlineBlocks(true)));
   }
 }

@@ -11,7 +11,6 @@ import io.curvefs.metaserver.balance.PartitionKey;
 import io.curvefs.metaserver.balance.PartitionLoad;
 import io.curvefs.metaserver.balance.RebalanceStep;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.GroupLoad;
@@ -263,9 +262,7 @@ public final class ServerReports {
     members.put(COORDINATOR, tables.coordinators());
     eligibleServers.addAll(tables.coordinators());
     // servers without replicas can be move destinations too
-    if (tables.serversWithout(ServerFeatures.MOVES).isEmpty()) {
-      tables.servers().forEach(server -> eligibleServers.add(server.getId()));
-    }
+    tables.servers().forEach(server -> eligibleServers.add(server.getId()));
     Map<Integer, List<PartitionKey>> keys = partitionsByGroup(tables);
     return new ClusterPlacementState(
         servers(tables).stream()

@@ -135,8 +135,8 @@ public final class SessionLeases {
         .setVersion(worker.getVersion())
         .setCsiVolume(worker.getCsiVolume())
         .setSite(worker.getSite())
-        .setInlineBlocks(worker.getInlineBlocks())
-        .setFollowsSplits(worker.getFollowsSplits())
+        .setInlineBlocks(true)
+        .setFollowsSplits(true)
         .build();
   }
 

@@ -38,10 +38,6 @@ public final class SettingsRounds {
   @GuardedBy("this")
   private final Map<Integer, Long> finishedByServer = new HashMap<>();
 
-  /** The last round at the previous heartbeat of each server that does not poll. */
-  @GuardedBy("this")
-  private final Map<Integer, Long> sentToServer = new HashMap<>();
-
   SettingsRounds(long base) {
     this.base = base;
     this.last = base;
@@ -94,14 +90,6 @@ public final class SettingsRounds {
 
   public synchronized void recordServer(int server, long finished) {
     finishedByServer.merge(server, ofThisTerm(finished), Math::max);
-  }
-
-  /** A server of release 0.5 applies the response to one heartbeat before its next regular one. */
-  public synchronized void recordHeartbeatOfOlderServer(int server) {
-    Long sent = sentToServer.put(server, last);
-    if (sent != null) {
-      recordServer(server, sent);
-    }
   }
 
   public synchronized boolean hasServerFinished(int server, long round) {

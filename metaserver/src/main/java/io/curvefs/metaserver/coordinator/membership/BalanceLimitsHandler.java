@@ -5,12 +5,11 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.balance.BalanceThresholds;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.proto.BalanceLimits;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
+import io.curvefs.slice.FormatHold;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -70,10 +69,9 @@ public record BalanceLimitsHandler(Coordinator coordinator) {
           }
           validate(wanted);
           if (wanted.getFormatHold() != 0) {
-            FormatVersionGate.requireValidHold(
-                wanted.getFormatHold(), tables.cluster().getFormatVersion());
+            FormatHold.requireValid(wanted.getFormatHold(), tables.cluster().getFormatVersion());
           }
-          requireAllServersUpgraded(tables);
+
           CoordinatorChange.Builder set = CoordinatorChange.newBuilder().setSetLimits(wanted);
           return coordinator.propose(reign, set, outcome -> reply(coordinator.tables()));
         });
@@ -81,17 +79,6 @@ public record BalanceLimitsHandler(Coordinator coordinator) {
 
   private static CoordinateReply reply(CoordinatorTables tables) {
     return CoordinateReply.newBuilder().setBalanceLimits(of(tables)).build();
-  }
-
-  private static void requireAllServersUpgraded(CoordinatorTables tables)
-      throws ErrorCodeException {
-    if (!tables.serversWithout(ServerFeatures.REPLICA_MAINTENANCE).isEmpty()) {
-      throw new ErrorCodeException(
-          ErrorCode.WRONG_STATE,
-          "limits can be set only when all metaservers run this version: upgrade "
-              + tables.serversWithout(ServerFeatures.REPLICA_MAINTENANCE)
-              + " first");
-    }
   }
 
   static void validate(BalanceLimits limits) throws ErrorCodeException {

@@ -12,7 +12,6 @@ import io.curvefs.metaserver.balance.RunPlan;
 import io.curvefs.metaserver.coordinator.leader.BalanceStepTracker;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.BalanceRequest;
 import io.curvefs.proto.BalanceStep;
@@ -72,9 +71,7 @@ record BalanceReportBuilder(
       reply.setPaused(cluster.getBalancingPaused());
     }
     BalanceThresholds limits = BalanceStepExecutor.limits(tables);
-    if (limits.movesReplicas()) {
-      reply.setReplicas(limits.replicas()).setLostMillis(limits.lostAfter().toMillis());
-    }
+    reply.setReplicas(limits.replicas()).setLostMillis(limits.lostAfter().toMillis());
     for (GroupView group : picture.groups()) {
       reply.addGroups(describe(group));
       if (group.id().value() == request.getGroup()) {
@@ -106,9 +103,6 @@ record BalanceReportBuilder(
         .addAllWarnings(plan.warnings());
     if (plan.hasSplits()) {
       reply.addAllWithoutSplits(servers(picture, plan.withoutSplits()));
-      if (tables.cluster().getFormatVersion() < FormatVersionGate.VERSION_12.version()) {
-        reply.setSplitFormatVersion(FormatVersionGate.VERSION_12.version());
-      }
     }
   }
 

@@ -19,7 +19,6 @@ import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
 import io.curvefs.metaserver.coordinator.leader.PeriodicCoordinatorJob;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.BalanceRequest;
 import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.CoordinateReply;
@@ -104,8 +103,7 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
       return;
     }
     JobStepRunner.attempt("removing drained servers", () -> leaving.removeDrained(reign, tables));
-    JobStepRunner.attempt(
-        "skipping lost servers of an older version", () -> markLostServersUpgraded(reign, tables));
+
     reign.reports().forgetRemoved(tables);
     for (RebalanceStep step : nextSteps(reign, tables)) {
       begin(reign, tables, step);
@@ -144,37 +142,11 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
   }
 
   /**
-   * Marks lost servers of an older version as upgraded, so that they do not block features that all
-   * servers must support. A lost server must be restarted with the other servers' version.
-   */
-  private void markLostServersUpgraded(LeaderTerm reign, CoordinatorTables tables)
-      throws IOException {
-    Duration lostAfter = BalanceLimitsHandler.policy(tables).lostAfter();
-    Set<Integer> lost =
-        reign.reports().servers(tables).stream()
-            .filter(server -> server.silentFor().compareTo(lostAfter) >= 0)
-            .map(server -> server.id().value())
-            .collect(Collectors.toSet());
-    List<ServerInfo> older =
-        tables.servers().stream()
-            .filter(server -> server.getFeatures() < ServerFeatures.CURRENT)
-            .toList();
-    if (older.stream().allMatch(server -> lost.contains(server.getId()))) {
-      for (ServerInfo server : older) {
-        ServerInfo updated = server.toBuilder().setFeatures(ServerFeatures.CURRENT).build();
-        coordinator.await(
-            coordinator.propose(reign, ServerJoinLeaveHandler.register(updated)), STEP_TIMEOUT);
-      }
-    }
-  }
-
-  /**
    * Returns the limits for automatic balancing, which moves nothing to a server that has just
    * started and may stop again. Commands use {@link BalanceThresholds#withoutMinimumUptime}.
    */
   static BalanceThresholds limits(CoordinatorTables tables) {
-    BalanceThresholds limits = BalanceLimitsHandler.policy(tables);
-    return tables.serversWithout(ServerFeatures.MOVES).isEmpty() ? limits : limits.leadersOnly();
+    return BalanceLimitsHandler.policy(tables);
   }
 
   /** Whether the cluster state is complete, which takes a moment after a leader change. */
@@ -200,16 +172,13 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
       inFlight.put(new RaftGroupId(split.getParent()), step(split));
     }
     ClusterPlacementState picture = reign.reports().picture(tables, List.copyOf(inFlight.values()));
-    Set<Integer> old = tables.serversWithout(ServerFeatures.BALANCE);
     Set<RaftGroupId> urgent = urgent(picture, BalanceLimitsHandler.policy(tables));
     Set<RaftGroupId> frozenGroups = new HashSet<>(progress.groupsInBackoff(urgent));
     reign.reports().copies().stream() // another leader would start the copy again
         .map(copy -> new RaftGroupId(copy.getGroup()))
         .filter(group -> !urgent.contains(group))
         .forEach(frozenGroups::add);
-    picture.groups().stream()
-        .filter(group -> group.leader() != null && old.contains(group.leader().value()))
-        .forEach(group -> frozenGroups.add(group.id()));
+
     return picture.with(frozenGroups);
   }
 
@@ -321,7 +290,7 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
         wake();
         yield CompletableFuture.completedFuture(report(reign, request));
       }
-      case PAUSE, RESUME -> pause(reign, tables, request);
+      case PAUSE, RESUME -> pause(reign, request);
       case LEAD -> lead(reign, tables, request);
       case UNRECOGNIZED ->
           RpcErrors.failedWith(
@@ -329,13 +298,8 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
     };
   }
 
-  private CompletableFuture<CoordinateReply> pause(
-      LeaderTerm reign, CoordinatorTables tables, BalanceRequest request) {
-    Set<Integer> old = tables.serversWithout(ServerFeatures.BALANCE);
-    if (!old.isEmpty()) {
-      return wrongState(
-          "some metaservers run an older version that does not support this: upgrade " + old);
-    }
+  private CompletableFuture<CoordinateReply> pause(LeaderTerm reign, BalanceRequest request) {
+
     SetBalancing.Builder set =
         SetBalancing.newBuilder().setPaused(request.getKind() == BalanceRequest.Kind.PAUSE);
     return coordinator
@@ -370,12 +334,7 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
     if (from.equals(to)) {
       return CompletableFuture.completedFuture(report(reign, request));
     }
-    if (tables.serversWithout(ServerFeatures.BALANCE).contains(from.value())) {
-      return wrongState(
-          ("server %s leads group %s, and its version does not support leader transfer:"
-                  + " upgrade it")
-              .formatted(from, id));
-    }
+
     reign.balance().forgetFinishedTransfer(id, to);
     // set if the request is a retry
     CompletableFuture<?> outcome = reign.balance().pendingTransfer(id, to);

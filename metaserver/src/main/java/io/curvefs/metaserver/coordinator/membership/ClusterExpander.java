@@ -10,7 +10,6 @@ import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.AddPartitions;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.FileSystem;
@@ -113,10 +112,7 @@ public record ClusterExpander(Coordinator coordinator, JobStepRunner steps) {
   }
 
   static boolean isGrowthEnabled(CoordinatorTables tables) {
-    return !tables.cluster().hasBalancingPaused()
-        && tables.serversWithout(ServerFeatures.REPLICA_MAINTENANCE).isEmpty()
-        && tables.servers().stream()
-            .allMatch(server -> server.getFeatures() >= ServerFeatures.REPLICA_MAINTENANCE);
+    return !tables.cluster().hasBalancingPaused();
   }
 
   /**
@@ -169,9 +165,8 @@ public record ClusterExpander(Coordinator coordinator, JobStepRunner steps) {
   }
 
   /**
-   * Opens added partitions once all mounts and metaservers know of them. An older mount finds
-   * nothing in a partition that it does not know, and requests to a metaserver that does not know
-   * it would block.
+   * Opens added partitions once all mounts and metaservers know of them. Requests for a partition
+   * that they do not know would block.
    */
   private void openPartitions(LeaderTerm leaderTerm, FileSystem fileSystem) throws IOException {
     List<SessionId> sessions =

@@ -13,7 +13,6 @@ import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
 import io.curvefs.metaserver.coordinator.leader.PeriodicCoordinatorJob;
 import io.curvefs.metaserver.coordinator.leader.SettingsRounds;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
 import io.curvefs.metaserver.coordinator.table.GroupSplitApplier;
 import io.curvefs.proto.BeginSplit;
 import io.curvefs.proto.CoordinateReply;
@@ -24,7 +23,6 @@ import io.curvefs.proto.GroupSplit;
 import io.curvefs.proto.PartitionId;
 import io.curvefs.proto.ReconfigureGroupRequest;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.proto.Session;
 import io.curvefs.proto.SplitGroupRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.RpcErrors;
@@ -54,8 +52,6 @@ public final class GroupSplitter extends PeriodicCoordinatorJob {
 
   /** How long a request waits for its split. Less than one attempt of its sender. */
   private static final Duration RESPONSE_WAIT = Duration.ofSeconds(2);
-
-  private static final String WHAT = "groups can be split";
 
   private final Coordinator coordinator;
   private final GroupAdminClient groupAdmin;
@@ -90,24 +86,7 @@ public final class GroupSplitter extends PeriodicCoordinatorJob {
     if (inTables != null) {
       return inTables;
     }
-    try {
-      var unused =
-          FormatVersionGate.VERSION_12.raising(CoordinatorChange.newBuilder(), tables, WHAT);
-    } catch (ErrorCodeException e) {
-      return e.getMessage();
-    }
-    List<Session> older =
-        tables.sessions().stream()
-            .map(term.leases()::withCurrentWorker)
-            .filter(session -> !session.getFollowsSplits())
-            .toList();
-    if (!older.isEmpty()) {
-      return "%s on %s%s runs release 0.8 or earlier, which cannot follow a split: upgrade or unmount it; 'curvefs clients' lists the versions"
-          .formatted(
-              older.get(0).getMountPoint(),
-              older.get(0).getHost(),
-              older.size() == 1 ? "" : ", like " + (older.size() - 1) + " more,");
-    }
+
     // The children would forget the difference, and a copy of a wrong replica could then outvote.
     if (term.reports().replicasDiffer(group, tables.membersOf(group))) {
       return "the replicas of group %d differ: 'curvefs cluster check' says what to do"
@@ -204,15 +183,14 @@ public final class GroupSplitter extends PeriodicCoordinatorJob {
         BeginSplit.newBuilder()
             .setParent(group)
             .addAllMoved(moved)
-            .setNextSession(tables.cluster().getNextSession()); // before the sessions are checked
+            .setNextSession(tables.cluster().getNextSession());
     String obstacle = obstacle(term, tables, group);
     if (obstacle != null) {
       throw cannotSplit(group, obstacle);
     }
     return coordinator.change(
         term,
-        FormatVersionGate.VERSION_12.raising(
-            CoordinatorChange.newBuilder().setBeginSplit(begin), tables, WHAT),
+        CoordinatorChange.newBuilder().setBeginSplit(begin),
         (CoordinatorOutcome refusal) -> cannotSplit(group, refusal.getDetail()));
   }
 

@@ -13,8 +13,6 @@ import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
 import io.curvefs.metaserver.coordinator.leader.PeriodicCoordinatorJob;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.ServerFeatureGate;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.BeginMove;
 import io.curvefs.proto.ChangeMembers;
 import io.curvefs.proto.CoordinateReply;
@@ -140,13 +138,11 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
     BeginMove.Builder begin =
         BeginMove.newBuilder().setGroup(group).setRemove(from).setAdd(to).setReason(reason);
     return coordinator.read(
-        tables -> {
-          ServerFeatureGate.requireAll(tables, ServerFeatures.MOVES, "replicas can be moved");
-          return coordinator.propose(
-              reign,
-              CoordinatorChange.newBuilder().setBeginMove(begin),
-              done -> begun(group, done));
-        });
+        tables ->
+            coordinator.propose(
+                reign,
+                CoordinatorChange.newBuilder().setBeginMove(begin),
+                done -> begun(group, done)));
   }
 
   private ReplicaMove begun(int group, CoordinatorOutcome outcome) throws ErrorCodeException {

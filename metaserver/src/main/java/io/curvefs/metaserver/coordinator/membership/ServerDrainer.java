@@ -11,8 +11,6 @@ import io.curvefs.metaserver.balance.ClusterPlacementState.ServerView;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.ServerFeatureGate;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
@@ -125,15 +123,7 @@ public final class ServerDrainer {
 
   private CompletableFuture<CoordinateReply> begin(
       LeaderTerm leaderTerm, CoordinatorTables tables, int id) {
-    String older =
-        ServerFeatureGate.describeServersWithout(tables, ServerFeatures.REPLICA_MAINTENANCE);
-    if (!older.isEmpty()) {
-      return RpcErrors.failedWith(
-          ErrorCode.WRONG_STATE,
-          ("a metaserver can be drained only when all run this version: upgrade %s first,"
-                  + " or wait until a lost one has been unresponsive for %s minutes")
-              .formatted(older, BalanceLimitsHandler.policy(tables).lostAfter().toMinutes()));
-    }
+
     ClusterPlacementState picture = leaderTerm.reports().picture(tables, List.of());
     BalanceThresholds limits = BalanceStepExecutor.limits(tables);
     String problem = placementProblem(picture, limits, id);

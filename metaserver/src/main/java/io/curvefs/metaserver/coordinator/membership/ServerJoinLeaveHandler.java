@@ -5,9 +5,6 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
-import io.curvefs.metaserver.coordinator.table.ServerFeatureGate;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.coordinator.table.ServerTableApplier;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
@@ -37,11 +34,8 @@ public record ServerJoinLeaveHandler(Coordinator coordinator) {
       LeaderTerm leaderTerm, CoordinatorChange.Builder change, ServerInfo server) {
     return coordinator.read(
         tables -> {
-          ServerFeatureGate.requireAll(
-              tables, ServerFeatures.RAFT_PEER_NAMES, "servers can join and be removed");
           if (change.hasJoinServer()) {
-            ServerFeatureGate.requireImportsSupportedBy(server, tables);
-            FormatVersionGate.requireSupportedBy(server, tables);
+            FormatRaiser.requireSupportedBy(server, tables);
           }
           return coordinator
               .change(leaderTerm, change, outcome -> toError(outcome, server))
@@ -82,7 +76,7 @@ public record ServerJoinLeaveHandler(Coordinator coordinator) {
                   + id
                   + ", only "
                   + tables.servers().stream()
-                      .map(ServerFeatureGate::describe)
+                      .map(one -> one.getId() + " at " + LeaderClient.address(one))
                       .collect(Collectors.joining(", ")));
     };
   }

@@ -139,8 +139,7 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
       ParticipateRequest.Builder expire =
           ParticipateRequest.newBuilder()
               .setTimedOut(!unmounted.contains(session))
-              .setExpireSession(
-                  ReplyCache.expiry(session, tables.haveSessionRecovery(), coordinator.now()));
+              .setExpireSession(ReplyCache.expiry(session, coordinator.now()));
       for (GroupInfo group : groups) {
         if (!unresponsive.contains(group.getId())) {
           responses.merge(

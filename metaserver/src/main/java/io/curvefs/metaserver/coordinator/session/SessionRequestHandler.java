@@ -7,7 +7,6 @@ import io.curvefs.metaserver.coordinator.filesystem.SiteRequestHandler;
 import io.curvefs.metaserver.coordinator.filesystem.SmallWritesRequestHandler;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
-import io.curvefs.metaserver.coordinator.table.BucketOptionsGate;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
 import io.curvefs.metaserver.coordinator.table.IdFloors;
 import io.curvefs.metaserver.coordinator.token.KeyRotationHandler;
@@ -48,7 +47,7 @@ public record SessionRequestHandler(
       throws ErrorCodeException {
     String name = request.getFileSystem();
     FileSystem fileSystem = tables.requireFileSystem(name);
-    String expectedUuid = request.getUuid(); // older clients send no UUID
+    String expectedUuid = request.getUuid(); // empty until the client has a routing
     if (!expectedUuid.isEmpty() && !expectedUuid.equals(fileSystem.getUuid())) {
       throw tables.noSuchFileSystem(name);
     }
@@ -62,17 +61,15 @@ public record SessionRequestHandler(
       // with this code, running mounts fail instead of waiting
       throw new ErrorCodeException(ErrorCode.NO_SUCH_FILE_SYSTEM, parked.explain(name));
     }
-    BucketOptionsGate.requireSupportedBy(request.getSession(), fileSystem);
-    // Without the setting, a downgrade of the worker is not logged, so support is not stored.
-    boolean inlineBlocks = request.getInlineBlocks() && fileSystem.hasSmallWrites();
-    smallWrites.requireAdmissible(fileSystem, inlineBlocks);
+
     OpenSession.Builder open =
         OpenSession.newBuilder()
             .setSession(
                 request.getSession().toBuilder()
                     .setFileSystem(fileSystem.getId())
                     .setToken(caller.getGrant().getId())
-                    .setInlineBlocks(inlineBlocks)
+                    .setInlineBlocks(true)
+                    .setFollowsSplits(true)
                     .setSince(coordinator.now()))
             .setIdMin(IdFloors.session(tables, request.getIdMin(), coordinator.idSeconds()));
     return coordinator.propose(
@@ -89,9 +86,9 @@ public record SessionRequestHandler(
               }
               leaderTerm.leases().recordStatus(id, status.build());
             }
-            case NOT_DRAINED -> throw smallWrites.suspendForOlderClient(fileSystem);
+
             case NOT_FOUND -> throw coordinator.tables().noSuchFileSystem(name);
-            case CLIENT_TOO_OLD -> throw cannotFollowSplits();
+
             default ->
                 throw new ErrorCodeException(
                     ErrorCode.WRONG_STATE,
@@ -105,13 +102,6 @@ public record SessionRequestHandler(
         });
   }
 
-  private static ErrorCodeException cannotFollowSplits() {
-    return new ErrorCodeException(
-        ErrorCode.WRONG_STATE,
-        "the cluster has split a Raft group, which needs release 0.9 or later on"
-            + " every host that mounts it: upgrade CurveFS on this host");
-  }
-
   private CoordinateReply.Builder lease(CoordinatorTables tables) {
     return CoordinateReply.newBuilder()
         .setLeaseMillis(coordinator.sessionLease().toMillis())
@@ -120,10 +110,7 @@ public record SessionRequestHandler(
 
   public CompletableFuture<CoordinateReply> heartbeat(
       LeaderTerm leaderTerm, HeartbeatRequest heartbeat, CallerIdentity caller) {
-    // A downgraded worker inherits its session, and serves nothing until a heartbeat succeeds.
-    if (!heartbeat.getWorker().getFollowsSplits() && !coordinator.tables().splits().isEmpty()) {
-      return CompletableFuture.failedFuture(cannotFollowSplits());
-    }
+
     // also before the read barrier, which can be slow or fail on an overloaded server
     int session = heartbeat.getSession();
     if (session > 0) {
@@ -133,7 +120,7 @@ public record SessionRequestHandler(
         tables -> {
           CoordinateReply reply = renew(leaderTerm, tables, heartbeat, caller);
           return smallWrites
-              .recordWorker(leaderTerm, tables, heartbeat)
+              .recordSupport(leaderTerm, tables, session)
               .thenApply(recorded -> reply);
         });
   }
@@ -165,7 +152,7 @@ public record SessionRequestHandler(
       status.setJournal(heartbeat.getJournal());
     }
     if (heartbeat.getJournal().getAcceptsWrites()) {
-      writeBack.onJournal(leaderTerm, tables, heartbeat.getSession(), heartbeat.getJournal());
+      writeBack.onJournal(leaderTerm, tables, heartbeat.getSession());
     }
     if (heartbeat.hasCaches()
         && heartbeat.getCaches().getSerializedSize() <= CACHE_REPORT_BYTES_MAX) {

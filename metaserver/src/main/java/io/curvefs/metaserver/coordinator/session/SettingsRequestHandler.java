@@ -120,7 +120,7 @@ public record SettingsRequestHandler(Coordinator coordinator) {
         hosts.add(
             new Host(name, "its token is revoked; its cached metadata expires within 10 s", false));
       } else if (status.getWorker().getWatchesSettings() || status.getRoutingEpoch() < epoch) {
-        // A mount of release 0.5 confirms only with the routing epoch in its heartbeats.
+        // A session that does not poll, such as one for slice ids, confirms with its routing epoch.
         hosts.add(
             Host.of(name, Duration.ofMillis(status.getHeartbeatAgeMillis()), "still switching"));
       }

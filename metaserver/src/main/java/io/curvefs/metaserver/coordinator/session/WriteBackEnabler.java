@@ -4,18 +4,15 @@ import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.proto.AdvanceWriteBack;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.EnablePendingWrites;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystem.WriteBack;
-import io.curvefs.proto.HeldJournal;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.rpc.Deadline;
-import io.curvefs.slice.PendingWrites;
 import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -24,9 +21,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Enables pending marks in a file system when a mount reports a write-back journal, and raises the
- * format version to the newest that the mount can use. The next heartbeat repeats an attempt that
- * failed. Non-blocking. Thread-safe.
+ * Enables pending marks in a file system when a mount reports a write-back journal. The next
+ * heartbeat repeats an attempt that failed. Non-blocking. Thread-safe.
  *
  * <p>Invariant: the state becomes ENABLED only after every group has logged that marks may exist,
  * so every leader of every later term knows it. A group that is formed after ENABLING logs it with
@@ -47,29 +43,23 @@ public final class WriteBackEnabler {
     this.steps = new JobStepRunner(coordinator, groups, coordinator::now);
   }
 
-  void onJournal(LeaderTerm term, CoordinatorTables tables, int sessionId, HeldJournal journal) {
+  void onJournal(LeaderTerm term, CoordinatorTables tables, int sessionId) {
     Session session = tables.session(sessionId);
     FileSystem fileSystem =
         session == null || session.getReadOnly()
             ? null
             : tables.fileSystem(session.getFileSystem());
-    boolean needsVersion10 =
-        journal.getFormatVersion() >= PendingWrites.REWRITES_FORMAT_VERSION
-            && tables.cluster().getFormatVersion() < PendingWrites.REWRITES_FORMAT_VERSION
-            && FormatVersionGate.VERSION_10.isSupported(tables);
-    FormatVersionGate gate =
-        needsVersion10 ? FormatVersionGate.VERSION_10 : FormatVersionGate.VERSION_9;
+
     if (fileSystem == null
-        || (fileSystem.getWriteBack() == WriteBack.ENABLED && !needsVersion10)
-        || !gate.isSupported(tables)
+        || fileSystem.getWriteBack() == WriteBack.ENABLED
         || !running.add(fileSystem.getId())) {
       return;
     }
     int id = fileSystem.getId();
     var unused =
-        advance(term, id, WriteBack.ENABLING, gate)
+        advance(term, id, WriteBack.ENABLING)
             .thenCompose(enabling -> notifyGroups(id))
-            .thenCompose(notified -> advance(term, id, WriteBack.ENABLED, gate))
+            .thenCompose(notified -> advance(term, id, WriteBack.ENABLED))
             .whenComplete(
                 (enabled, failure) -> {
                   running.remove(id);
@@ -85,15 +75,12 @@ public final class WriteBackEnabler {
                 });
   }
 
-  private CompletableFuture<?> advance(
-      LeaderTerm term, int fileSystem, WriteBack state, FormatVersionGate gate) {
+  private CompletableFuture<?> advance(LeaderTerm term, int fileSystem, WriteBack state) {
     CoordinatorChange.Builder change =
         CoordinatorChange.newBuilder()
             .setAdvanceWriteBack(
                 AdvanceWriteBack.newBuilder().setFileSystem(fileSystem).setState(state));
-    return coordinator.read(
-        tables ->
-            coordinator.propose(term, gate.raising(change, tables, "write-back can be enabled")));
+    return coordinator.propose(term, change);
   }
 
   private CompletableFuture<?> notifyGroups(int fileSystem) {

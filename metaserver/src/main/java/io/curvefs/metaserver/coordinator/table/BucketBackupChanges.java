@@ -15,24 +15,11 @@ public final class BucketBackupChanges {
   private BucketBackupChanges() {}
 
   /** Adds the requested interval to the entry that creates a file system. */
-  public static void enableIfSupported(
-      CoordinatorChange.Builder create, CreateFsRequest request, CoordinatorTables tables)
-      throws ErrorCodeException {
+  public static void enable(CoordinatorChange.Builder create, CreateFsRequest request) {
     int seconds = request.getBackupIntervalSeconds();
-    if (seconds > 0
-        && !request.hasVolumeStorage()
-        && FormatVersionGate.VERSION_7.isSupported(tables)) {
-      raising(create, tables)
-          .getCreateFileSystemBuilder()
-          .getFileSystemBuilder()
-          .setBackupIntervalSeconds(seconds);
+    if (seconds > 0 && !request.hasVolumeStorage()) {
+      create.getCreateFileSystemBuilder().getFileSystemBuilder().setBackupIntervalSeconds(seconds);
     }
-  }
-
-  public static CoordinatorChange.Builder raising(
-      CoordinatorChange.Builder change, CoordinatorTables tables) throws ErrorCodeException {
-    return FormatVersionGate.VERSION_7.raising(
-        change, tables, "automatic backups can be switched on");
   }
 
   public static void requireBucket(FileSystem fileSystem) throws ErrorCodeException {

@@ -32,6 +32,9 @@ import java.util.Objects;
 
 /** The state machine of group 0. Deterministic, stateless. */
 public final class CoordinatorStateMachine implements LogEntryApplier<CoordinatorOutcome> {
+  /** A raise to a lower format version, as in an old log, starts no routing epoch. */
+  private static final int ANNOUNCED_FORMAT_MIN = 10;
+
   @Override
   public CoordinatorOutcome apply(LogEntry entry, long index, WriteSet rows) {
     if (!entry.hasCoordinator()) {
@@ -47,7 +50,7 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
         && outcome.getKind() == CoordinatorOutcome.Kind.DONE
         && change.getFormatVersion() > tables.cluster().getFormatVersion()) {
       put(rows, tables.cluster().toBuilder().setFormatVersion(change.getFormatVersion()));
-      if (change.getFormatVersion() >= PendingWrites.REWRITES_FORMAT_VERSION) {
+      if (change.getFormatVersion() >= ANNOUNCED_FORMAT_MIN) {
         nextEpoch(tables, rows); // running mounts must learn of it
       }
     }

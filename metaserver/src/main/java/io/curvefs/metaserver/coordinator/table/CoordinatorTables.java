@@ -19,10 +19,9 @@ import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.auth.ClusterKey;
+import io.curvefs.runtime.rpc.ProtocolVersion;
+import io.curvefs.runtime.rpc.UnnumberedPeers;
 import java.util.List;
-import java.util.Set;
-import java.util.TreeSet;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -62,36 +61,13 @@ public record CoordinatorTables(RowView view) {
         || groups().stream().anyMatch(group -> group.getServersList().contains(server));
   }
 
-  /**
-   * Whether all metaservers support {@code Mutation.version_epoch}. Always true in a single-server
-   * cluster.
-   */
-  public boolean haveVersionEpochs() {
-    return serversWithout(ServerFeatures.VERSION_EPOCHS).isEmpty();
-  }
-
-  /**
-   * Returns the metaservers that may not support a feature yet. Empty in a single-server cluster,
-   * whose server runs this version.
-   *
-   * @param feature see {@link ServerFeatures}
-   */
-  public Set<Integer> serversWithout(int feature) {
-    Set<Integer> members =
-        groups().stream()
-            .flatMap(group -> group.getServersList().stream())
-            .collect(Collectors.toCollection(TreeSet::new));
-    members.addAll(coordinators());
-    // any server may receive a replica at any time
-    servers().forEach(server -> members.add(server.getId()));
-    if (members.size() == 1) {
-      return Set.of();
-    }
-    servers().stream()
-        .filter(server -> server.getFeatures() >= feature)
-        .map(ServerInfo::getId)
-        .forEach(members::remove);
-    return members;
+  /** Whether every member has reported this protocol or a later one. */
+  public boolean haveAllReported(int protocol) {
+    List<ServerInfo> servers = servers();
+    List<Integer> registered = servers.stream().map(ServerInfo::getId).toList();
+    return servers.stream().allMatch(server -> server.getProtocol() >= protocol)
+        && registered.containsAll(coordinators())
+        && groups().stream().allMatch(group -> registered.containsAll(group.getServersList()));
   }
 
   public List<GroupInfo> groups() {
@@ -243,15 +219,11 @@ public record CoordinatorTables(RowView view) {
         .toList();
   }
 
-  /** See {@link ServerFeatures#SESSION_RECOVERY}. */
-  public boolean haveSessionRecovery() {
-    return serversWithout(ServerFeatures.SESSION_RECOVERY).isEmpty();
-  }
-
   /** Returns the routing information that clients and servers need to locate each other. */
   public Routing.Builder routing() {
     Cluster cluster = cluster();
-    return Routing.newBuilder()
+    return UnnumberedPeers.withFlags(Routing.newBuilder())
+        .setProtocol(ProtocolVersion.CURRENT)
         .setClusterUuid(cluster.getUuid())
         .setEpoch(cluster.getRoutingEpoch())
         .addAllServers(servers())
@@ -260,22 +232,7 @@ public record CoordinatorTables(RowView view) {
         .addAllMoves(runningMoves())
         .addAllSplits(splits().stream().filter(GroupSplit::getDone).toList())
         .setFormatVersion(cluster.getFormatVersion())
-        .setFormatHold(cluster.getLimits().getFormatHold())
-        .setSessionRecovery(haveSessionRecovery())
-        .setPendingWrites(serversWithout(ServerFeatures.FORMAT_9).isEmpty())
-        .setRewrites(serversWithout(ServerFeatures.FORMAT_10).isEmpty())
-        .setLinkLists(serversWithout(ServerFeatures.FORMAT_12).isEmpty())
-        .setAppendedMarks(serversWithout(ServerFeatures.APPENDED_MARKS).isEmpty())
-        .setWriteIntents(serversWithout(ServerFeatures.FORMAT_11).isEmpty())
-        .setBatchCtimes(serversWithout(ServerFeatures.FORMAT_8).isEmpty())
-        .setLockDelegations(serversWithout(ServerFeatures.FORMAT_8).isEmpty())
-        .setMutationScopes(serversWithout(ServerFeatures.FLEET).isEmpty())
-        .setKernelNames(serversWithout(ServerFeatures.KERNEL_NAMES).isEmpty())
-        .setImports(serversWithout(ServerFeatures.IMPORTS).isEmpty())
-        .setBucketOptions(serversWithout(ServerFeatures.FORMAT_6).isEmpty())
-        .setBatches(serversWithout(ServerFeatures.BATCHES).isEmpty())
-        .setPosixFeatures(serversWithout(ServerFeatures.LOCKS_ACLS_QUOTAS).isEmpty())
-        .setAttributesWithCommits(serversWithout(ServerFeatures.ATTRIBUTES_WITH_COMMITS).isEmpty());
+        .setFormatHold(cluster.getLimits().getFormatHold());
   }
 
   private <T extends MessageLite> List<T> all(byte[] prefix, Parser<T> parser) {

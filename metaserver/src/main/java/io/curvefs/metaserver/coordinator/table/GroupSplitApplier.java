@@ -53,10 +53,7 @@ public final class GroupSplitApplier {
             .anyMatch(group -> tables.split(group) != null);
   }
 
-  /**
-   * Whether a session may be opened. An older mount could have the routing from before a split,
-   * even if it registers afterwards, and would then report its open files to no group.
-   */
+  /** Whether a session may be opened. Only entries in the logs of earlier releases fail this. */
   static boolean admits(Session session, CoordinatorTables tables) {
     return session.getFollowsSplits() || tables.splits().isEmpty();
   }

@@ -14,7 +14,7 @@ public final class IdFloors {
   /** Leaves a million session ids. */
   private static final int SESSION_FLOOR_MAX = (1 << 30) - (1 << 20);
 
-  /** A loader waits this long for the clock, so that an ordinary load raises no format version. */
+  /** A loader waits this long for the clock, so that an ordinary load needs no floor. */
   private static final int WAITED_SECONDS_MAX = 30;
 
   private IdFloors() {}
@@ -35,7 +35,7 @@ public final class IdFloors {
               + " on would leave too few ids");
     }
     int byClock = Math.min(now + tables.cluster().getSessionIdOffset(), SESSION_FLOOR_MAX);
-    return tables.haveVersionEpochs() ? Math.max(requested, byClock) : 0;
+    return Math.max(requested, byClock);
   }
 
   /**
@@ -43,17 +43,16 @@ public final class IdFloors {
    *
    * @param sliceSecondsMin see {@code CreateFsRequest.slice_seconds_min}
    */
-  public static CoordinatorChange.Builder create(
-      FileSystem wanted, int sliceSecondsMin, CoordinatorTables tables, int now)
-      throws ErrorCodeException {
+  public static CoordinatorChange.Builder create(FileSystem wanted, int sliceSecondsMin, int now) {
     CoordinatorChange.Builder change =
         CoordinatorChange.newBuilder()
             .setCreateFileSystem(CreateFileSystem.newBuilder().setFileSystem(wanted));
-    if (sliceSecondsMin <= now + WAITED_SECONDS_MAX) {
-      return change;
+    if (sliceSecondsMin > now + WAITED_SECONDS_MAX) {
+      change
+          .getCreateFileSystemBuilder()
+          .getFileSystemBuilder()
+          .setSliceSecondsMin(sliceSecondsMin);
     }
-    change.getCreateFileSystemBuilder().getFileSystemBuilder().setSliceSecondsMin(sliceSecondsMin);
-    return FormatVersionGate.VERSION_6.raising(
-        change, tables, "a dump with object names from the future can be loaded");
+    return change;
   }
 }

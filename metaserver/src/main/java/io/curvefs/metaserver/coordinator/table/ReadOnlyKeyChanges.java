@@ -19,20 +19,13 @@ public final class ReadOnlyKeyChanges {
 
   /** Validates a request, without contacting the bucket, and returns its log entry. */
   public static CoordinatorChange.Builder validated(
-      SetReadOnlyKeysRequest request, FileSystem fileSystem, CoordinatorTables tables)
-      throws ErrorCodeException {
+      SetReadOnlyKeysRequest request, FileSystem fileSystem) throws ErrorCodeException {
     validate(request.getKeys(), fileSystem);
     SetReadOnlyKeys.Builder set = SetReadOnlyKeys.newBuilder().setFileSystem(fileSystem.getId());
     if (request.hasKeys()) {
       set.setKeys(request.getKeys());
     }
-    return raising(CoordinatorChange.newBuilder().setSetReadOnlyKeys(set), tables);
-  }
-
-  /** See {@link FormatVersionGate#raising}. */
-  public static CoordinatorChange.Builder raising(
-      CoordinatorChange.Builder change, CoordinatorTables tables) throws ErrorCodeException {
-    return FormatVersionGate.VERSION_6.raising(change, tables, "read-only keys can be set");
+    return CoordinatorChange.newBuilder().setSetReadOnlyKeys(set);
   }
 
   /** Validates keys for a file system, without contacting the bucket. */

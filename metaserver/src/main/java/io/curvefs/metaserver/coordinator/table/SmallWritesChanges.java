@@ -33,7 +33,7 @@ public final class SmallWritesChanges {
   }
 
   /** Whether the invariant permits a session with or without support for inline blocks. */
-  public static boolean admits(FileSystem fileSystem, boolean inlineBlocks) {
+  static boolean admits(FileSystem fileSystem, boolean inlineBlocks) {
     return inlineBlocks || SmallWritesStates.isDrained(fileSystem);
   }
 

@@ -5,7 +5,6 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
 import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
@@ -46,11 +45,7 @@ public record KeyRotationHandler(Coordinator coordinator, TokenService tokens) {
     }
     return coordinator.read(
         tables -> {
-          CoordinatorChange.Builder put =
-              FormatVersionGate.VERSION_6.raising(
-                  CoordinatorChange.newBuilder().setPutKey(key.material()),
-                  tables,
-                  "the cluster key can be rotated");
+          CoordinatorChange.Builder put = CoordinatorChange.newBuilder().setPutKey(key.material());
           return tokens
               .register(term, caller.getGrant(), "of the user who rotated the cluster key")
               .thenCompose(listed -> coordinator.propose(term, put, outcome -> status()));

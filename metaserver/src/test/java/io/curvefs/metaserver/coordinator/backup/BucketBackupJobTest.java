@@ -4,8 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.metaserver.coordinator.CoordinatorFixture;
-import io.curvefs.metaserver.coordinator.membership.ServerJoinLeaveHandler;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.BackUpNowReply;
 import io.curvefs.proto.BackUpNowRequest;
 import io.curvefs.proto.CompletedBackup;
@@ -13,7 +11,6 @@ import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.FileSystem;
-import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SetBackupIntervalRequest;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
@@ -119,36 +116,6 @@ class BucketBackupJobTest extends CoordinatorFixture {
     assertThat(runningAfterTick()).isOne();
     startedBackups.remove().run();
     assertThat(poll(second).hasCompleted()).isTrue();
-  }
-
-  @Test
-  void only_switching_backups_on_raises_the_format_version() throws Exception {
-    create("a");
-    setInterval("a", 0);
-    assertThat(routing("a").getFormatVersion()).isZero();
-    setInterval("a", 60);
-    assertThat(routing("a").getFormatVersion()).isEqualTo(7);
-  }
-
-  @Test
-  void backups_stay_off_while_a_metaserver_is_older() throws Exception {
-    for (int id = 1; id <= 2; id++) {
-      ServerInfo older =
-          ServerInfo.newBuilder()
-              .setId(id)
-              .setHost("127.0.0.1")
-              .setPort(id)
-              .setFeatures(ServerFeatures.FLEET)
-              .build();
-      coordinator
-          .propose(
-              Objects.requireNonNull(coordinator.leaderTerm()),
-              ServerJoinLeaveHandler.register(older))
-          .join();
-    }
-    assertThat(createHourly("a").getBackupIntervalSeconds()).isZero();
-    assertThatThrownBy(() -> setInterval("a", 60)).hasMessageContaining("can be switched on");
-    assertThatThrownBy(() -> poll(0)).hasMessageContaining("can be written to the bucket");
   }
 
   @Test

@@ -8,14 +8,11 @@ import io.curvefs.metaserver.coordinator.LoneGroup;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.leader.HoldLeases;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CreateFileSystem;
 import io.curvefs.proto.FormCluster;
 import io.curvefs.proto.HoldChange;
 import io.curvefs.proto.ObjectHold;
-import io.curvefs.proto.RegisterServer;
-import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.HoldStates;
@@ -87,26 +84,6 @@ class HoldServiceTest {
     holds.change(term, backup.build()).get();
     assertThatThrownBy(() -> holds.placeForSnapshot(term, 1, 8).get())
         .hasMessageContaining("try again");
-  }
-
-  @Test
-  void an_older_metaserver_prevents_holds() throws Exception {
-    for (int id = 1; id <= 2; id++) {
-      propose(
-          CoordinatorChange.newBuilder()
-              .setRegisterServer(
-                  RegisterServer.newBuilder()
-                      .setServer(
-                          ServerInfo.newBuilder()
-                              .setId(id)
-                              .setHost("127.0.0.1")
-                              .setPort(id)
-                              .setFeatures(ServerFeatures.FLEET))));
-    }
-
-    assertThatThrownBy(() -> holds.placeForSnapshot(term, 1, 7).get())
-        .hasMessageContaining("upgrade");
-    assertThat(coordinator.tables().cluster().getFormatVersion()).isZero();
   }
 
   private void propose(CoordinatorChange.Builder change) throws Exception {

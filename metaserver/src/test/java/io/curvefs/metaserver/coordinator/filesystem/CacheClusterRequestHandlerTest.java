@@ -4,16 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.metaserver.coordinator.CoordinatorFixture;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.BindCacheClusterRequest;
 import io.curvefs.proto.CacheClusterStatus;
 import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.CoordinateRequest;
-import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.ListCacheClustersRequest;
 import io.curvefs.proto.PutCacheClusterRequest;
-import io.curvefs.proto.RegisterServer;
-import io.curvefs.proto.ServerInfo;
 import java.util.List;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
@@ -136,25 +132,5 @@ class CacheClusterRequestHandlerTest extends CoordinatorFixture {
     assertThat(cacheClusters().get(0).getCluster().getServersList())
         .extracting(CacheServer::getWeight)
         .containsExactly(300);
-  }
-
-  @Test
-  void the_version_is_not_checked_while_an_older_replica_would_ignore_it() throws Exception {
-    put("c", false, "one");
-    for (int id = 1; id <= 2; id++) {
-      ServerInfo.Builder older =
-          ServerInfo.newBuilder().setId(id).setFeatures(ServerFeatures.CACHE_CLUSTER_VERSIONS - 1);
-      coordinator
-          .propose(
-              coordinator.leaderTerm(),
-              CoordinatorChange.newBuilder()
-                  .setRegisterServer(RegisterServer.newBuilder().setServer(older)))
-          .get();
-    }
-    putBasedOn(Long.MAX_VALUE, "two", 0);
-
-    assertThat(cacheClusters().get(0).getCluster().getServersList())
-        .extracting(CacheServer::getHost)
-        .containsExactly("two");
   }
 }

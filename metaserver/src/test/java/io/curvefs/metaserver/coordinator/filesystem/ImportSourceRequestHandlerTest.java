@@ -4,20 +4,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.metaserver.coordinator.CoordinatorFixture;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.ImportSource;
-import io.curvefs.proto.JoinServer;
 import io.curvefs.proto.ListFsRequest;
 import io.curvefs.proto.MoveSourcesRequest;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.PutSourceRequest;
 import io.curvefs.proto.RemoveSourceRequest;
-import io.curvefs.proto.ServerHeartbeatRequest;
-import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SetBucketRequest;
 import io.curvefs.proto.SourceUsers;
 import io.curvefs.slice.ImportSources;
@@ -46,32 +42,13 @@ class ImportSourceRequestHandlerTest extends CoordinatorFixture {
 
   private static CoordinateRequest.Builder putting(String fileSystem, ImportSource.Builder source) {
     return CoordinateRequest.newBuilder()
-        .setPutSource(
-            PutSourceRequest.newBuilder()
-                .setFileSystem(fileSystem)
-                .setSource(source)
-                .setKnowsMovedSources(true));
+        .setPutSource(PutSourceRequest.newBuilder().setFileSystem(fileSystem).setSource(source));
   }
 
   private static CoordinateRequest.Builder removing(ImportSource source) {
     return CoordinateRequest.newBuilder()
         .setRemoveSource(
             RemoveSourceRequest.newBuilder().setFileSystem("a").setSource(source.getId()));
-  }
-
-  private static ServerInfo.Builder server(int id, int features) {
-    return ServerInfo.newBuilder()
-        .setId(id)
-        .setHost("127.0.0.1")
-        .setPort(2 * id)
-        .setFeatures(features);
-  }
-
-  private void heartbeat(int id, int features) throws Exception {
-    ask(
-        CoordinateRequest.newBuilder()
-            .setServerHeartbeat(
-                ServerHeartbeatRequest.newBuilder().setServer(server(id, features))));
   }
 
   private List<ImportSource> sources() throws Exception {
@@ -192,40 +169,17 @@ class ImportSourceRequestHandlerTest extends CoordinatorFixture {
   }
 
   @Test
-  void an_older_command_may_use_only_sources_that_have_not_moved() throws Exception {
-    ask(moving(ask(putting("a", source("set/", "one"))).getSource(), "copy"));
-    CoordinateRequest.Builder old = putting("a", source("", "").setStore(store("copy", "one")));
-    old.getPutSourceBuilder().clearKnowsMovedSources();
-
-    for (String prefix : List.of("", "set/", "set/part/")) {
-      old.getPutSourceBuilder().getSourceBuilder().setPrefix(prefix);
-      assertThatThrownBy(() -> ask(old)).hasMessageContainingAll("has moved", "0.5 or later");
-    }
-    old.getPutSourceBuilder().getSourceBuilder().setPrefix("other/");
-    ask(old);
-    assertThat(sources()).hasSize(2);
-  }
-
-  @Test
-  void a_move_needs_format_eight_a_write_token_and_a_valid_target() throws Exception {
-    heartbeat(1, ServerFeatures.CURRENT);
-    heartbeat(2, ServerFeatures.FORMAT_7);
+  void a_move_needs_a_write_token_and_a_valid_target() throws Exception {
     ImportSource source = ask(putting("a", source(UUID + "/", "one"))).getSource();
-    assertThatThrownBy(() -> ask(moving(source, "copy"))).hasMessageContaining("upgrade 2 at");
-    heartbeat(2, ServerFeatures.FORMAT_8);
+
     CallerIdentity.Builder reader =
         CallerIdentity.newBuilder().setGrant(Grant.newBuilder().setReadOnly(true));
     assertThatThrownBy(() -> ask(moving(source, "copy").setCaller(reader)))
         .hasMessageContaining("permission denied");
     assertThatThrownBy(() -> ask(moving(source, "own"))).hasMessageContaining("holds the blocks");
     assertThatThrownBy(() -> ask(moving(source, "x"))).hasMessageContaining("not a valid bucket");
-    assertThat(routing("a").getFormatVersion()).isLessThan(8);
 
     ask(moving(source, "copy"));
-
-    assertThat(routing("a").getFormatVersion()).isEqualTo(8);
-    assertThatThrownBy(() -> heartbeat(2, ServerFeatures.FORMAT_7))
-        .hasMessageContaining("format version 8");
   }
 
   @Test
@@ -263,16 +217,15 @@ class ImportSourceRequestHandlerTest extends CoordinatorFixture {
   @Test
   void a_source_records_the_lesser_token_that_last_chose_its_location_or_credentials()
       throws Exception {
-    heartbeat(1, ServerFeatures.CURRENT);
     ImportSource.Builder source = source("set/", "").setAnonymous(true).setProfile("lab");
     source.getStoreBuilder().clearAccessKey();
     ImportSource trusted = ask(putting("a", source)).getSource();
     assertThat(trusted.getToken()).isZero();
     assertThat(ask(putting("a", source).setCaller(writer(7))).getSource()).isEqualTo(trusted);
 
-    CoordinateRequest.Builder old = putting("a", source.clone().setProfile("admin"));
-    old.getPutSourceBuilder().clearKnowsMovedSources();
-    assertThat(ask(old.setCaller(writer(7))).getSource().getToken()).isEqualTo(7);
+    CoordinateRequest.Builder other = putting("a", source.clone().setProfile("admin"));
+
+    assertThat(ask(other.setCaller(writer(7))).getSource().getToken()).isEqualTo(7);
     assertThat(
             ask(putting("a", source.clone().setToken(9)).setCaller(writer(8)))
                 .getSource()
@@ -287,7 +240,6 @@ class ImportSourceRequestHandlerTest extends CoordinatorFixture {
 
   @Test
   void only_an_admin_changes_the_users_of_a_source() throws Exception {
-    heartbeat(1, ServerFeatures.CURRENT);
     SourceUsers users = SourceUsers.newBuilder().addUids(10).addGids(20).build();
     SourceUsers others = SourceUsers.newBuilder().addUids(11).build();
     CoordinateRequest.Builder opening = putting("a", source("set/", "one"));
@@ -302,25 +254,6 @@ class ImportSourceRequestHandlerTest extends CoordinatorFixture {
     assertThat(sources()).extracting(ImportSource::getUsers).containsExactly(users);
     assertThat(ask(putting("a", source("new/", "one").setUsers(others))).getSource().hasUsers())
         .isFalse();
-  }
-
-  @Test
-  void sources_and_older_metaservers_exclude_each_other() throws Exception {
-    heartbeat(1, ServerFeatures.CURRENT);
-    heartbeat(2, ServerFeatures.BATCHES);
-    assertThat(routing("a").getImports()).isFalse();
-    assertThatThrownBy(() -> ask(putting("a", source("set/", "one"))))
-        .hasMessageContaining("upgrade 2 at 127.0.0.1:4 first");
-
-    heartbeat(2, ServerFeatures.IMPORTS);
-    assertThat(routing("a").getImports()).isTrue();
-    ask(putting("a", source("set/", "one")));
-
-    assertThatThrownBy(() -> heartbeat(2, ServerFeatures.BATCHES))
-        .hasMessageContaining("the cluster has imported files");
-    JoinServer.Builder join = JoinServer.newBuilder().setServer(server(3, ServerFeatures.BATCHES));
-    assertThatThrownBy(() -> ask(CoordinateRequest.newBuilder().setJoinServer(join)))
-        .hasMessageContaining("the cluster has imported files");
   }
 
   @Test

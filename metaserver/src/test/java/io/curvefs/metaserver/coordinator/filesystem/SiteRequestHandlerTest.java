@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.metaserver.coordinator.CoordinatorFixture;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.CacheServer;
@@ -22,8 +21,6 @@ import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.PutCacheClusterRequest;
 import io.curvefs.proto.PutSiteRequest;
 import io.curvefs.proto.RemoveSiteRequest;
-import io.curvefs.proto.ServerHeartbeatRequest;
-import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SetBucketRequest;
 import io.curvefs.proto.Site;
 import io.curvefs.proto.SiteReads;
@@ -81,14 +78,6 @@ class SiteRequestHandlerTest extends CoordinatorFixture {
             .setGetRouting(GetRouting.newBuilder().setFileSystem("a").setSite(site)))
         .getRouting()
         .getCacheCluster();
-  }
-
-  private void serverHeartbeat(int features) throws Exception {
-    ServerInfo.Builder server =
-        ServerInfo.newBuilder().setId(2).setHost("127.0.0.1").setPort(4).setFeatures(features);
-    ask(
-        CoordinateRequest.newBuilder()
-            .setServerHeartbeat(ServerHeartbeatRequest.newBuilder().setServer(server)));
   }
 
   private static SiteReads reads(long bytes) {
@@ -149,7 +138,7 @@ class SiteRequestHandlerTest extends CoordinatorFixture {
   }
 
   @Test
-  void invalid_sites_are_rejected_and_the_first_valid_one_raises_the_format() throws Exception {
+  void invalid_sites_are_rejected() throws Exception {
     create(onVolumes("v", volume(1, 1 << 20)));
     assertThatThrownBy(() -> ask(putting("v", oslo(), false))).hasMessageContaining("on volumes");
     assertThatThrownBy(() -> put(oslo().setName("Oslo"))).hasMessageContaining("valid site name");
@@ -166,14 +155,8 @@ class SiteRequestHandlerTest extends CoordinatorFixture {
         CallerIdentity.newBuilder().setGrant(Grant.newBuilder().setReadOnly(true));
     assertThatThrownBy(() -> ask(putting("a", oslo(), false).setCaller(user)))
         .hasMessageContaining("permission denied");
-    serverHeartbeat(ServerFeatures.FORMAT_7);
-    assertThatThrownBy(() -> put(oslo())).hasMessageContaining("upgrade 2 at");
-    assertThat(routing("a").getFormatVersion()).isLessThan(8);
 
-    serverHeartbeat(ServerFeatures.FORMAT_8);
     put(oslo().setReplica(store("own", "k").setEndpoint(NEARBY)));
-
-    assertThat(routing("a").getFormatVersion()).isEqualTo(8);
   }
 
   @Test

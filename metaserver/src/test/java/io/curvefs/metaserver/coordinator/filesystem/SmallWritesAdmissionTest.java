@@ -8,22 +8,17 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.coordinator.CoordinatorFixture;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.AdvanceSmallWrites;
 import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CoordinatorChange;
+import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.CoordinatorOutcome.Kind;
 import io.curvefs.proto.CreateFsRequest;
-import io.curvefs.proto.HeartbeatRequest;
-import io.curvefs.proto.MountWorker;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.OpenSession;
-import io.curvefs.proto.OpenSessionRequest;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
-import io.curvefs.proto.ServerHeartbeatRequest;
-import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.SetBucketRequest;
 import io.curvefs.proto.SetSmallWritesRequest;
@@ -71,32 +66,21 @@ class SmallWritesAdmissionTest extends CoordinatorFixture {
             .setObjectStore(ObjectStoreConfig.newBuilder().setBucket("b")));
   }
 
-  private int openCurrent() throws Exception {
-    return ask(CoordinateRequest.newBuilder()
-            .setOpenSession(
-                OpenSessionRequest.newBuilder().setFileSystem("a").setInlineBlocks(true)))
-        .getSession();
+  private void release() throws Exception {
+    setBucket(
+        SetBucketRequest.newBuilder().setFileSystem("a").setBucket("released-0123456789abcdef:b"));
   }
 
-  private void heartbeat(int session, boolean inlineBlocks) throws Exception {
-    ask(
-        CoordinateRequest.newBuilder()
-            .setHeartbeat(
-                HeartbeatRequest.newBuilder()
-                    .setSession(session)
-                    .setWorker(MountWorker.newBuilder().setInlineBlocks(inlineBlocks))));
-  }
-
-  private void register(int id, int features) throws Exception {
-    ServerInfo.Builder server =
-        ServerInfo.newBuilder()
-            .setId(id)
-            .setHost("127.0.0.1")
-            .setPort(2 * id)
-            .setFeatures(features);
-    ask(
-        CoordinateRequest.newBuilder()
-            .setServerHeartbeat(ServerHeartbeatRequest.newBuilder().setServer(server)));
+  /** Proposes a session as the coordinators of earlier releases did. */
+  private CoordinatorOutcome openWithoutSupport() throws Exception {
+    Session.Builder session =
+        Session.newBuilder().setFileSystem(routing("a").getFileSystem().getId());
+    return coordinator
+        .propose(
+            Objects.requireNonNull(coordinator.leaderTerm()),
+            CoordinatorChange.newBuilder()
+                .setOpenSession(OpenSession.newBuilder().setSession(session)))
+        .get();
   }
 
   private void set(boolean enabled) throws Exception {
@@ -133,42 +117,14 @@ class SmallWritesAdmissionTest extends CoordinatorFixture {
   }
 
   @Test
-  void older_clients_share_one_drain_and_suspend_small_writes_until_the_last_leaves()
-      throws Exception {
-    createWithSmallWrites();
-    for (int client = 0; client < 100; client++) {
-      assertBusy(() -> open("a"));
-    }
-    assertThat(openCurrent()).isNotZero();
-    finishDrain();
-    int first = open("a");
-    int second = open("a");
-    assertThat(received).containsExactly("fence 1", "upload");
-
-    close(first);
-    assertThat(settleAfterRetryWait()).isEqualTo(State.DRAINED);
-    close(second);
-    assertThat(settle()).isEqualTo(State.ACTIVE);
-
-    assertBusy(() -> open("a"));
-    assertThat(settle()).isEqualTo(State.DRAINED);
-    assertThat(received).containsExactly("fence 1", "upload", "fence 2", "upload");
-  }
-
-  @Test
   void the_log_rejects_an_older_session_or_an_activation_that_lost_a_race() throws Exception {
     createWithSmallWrites();
     int id = routing("a").getFileSystem().getId();
     Coordinator.LeaderTerm term = Objects.requireNonNull(coordinator.leaderTerm());
-    CoordinatorChange.Builder open =
-        CoordinatorChange.newBuilder()
-            .setOpenSession(
-                OpenSession.newBuilder().setSession(Session.newBuilder().setFileSystem(id)));
-    assertThat(coordinator.propose(term, open).get().getKind()).isEqualTo(Kind.NOT_DRAINED);
-
-    assertBusy(() -> open("a"));
+    assertThat(openWithoutSupport().getKind()).isEqualTo(Kind.NOT_DRAINED);
+    assertBusy(this::release);
     finishDrain();
-    open("a");
+    assertThat(openWithoutSupport().getKind()).isEqualTo(Kind.DONE);
     CoordinatorChange.Builder activate =
         CoordinatorChange.newBuilder()
             .setAdvanceSmallWrites(
@@ -183,39 +139,25 @@ class SmallWritesAdmissionTest extends CoordinatorFixture {
     createWithSmallWrites();
     uploaded.complete(ParticipateReply.getDefaultInstance());
     brokenGroups.add(1);
-    assertBusy(() -> open("a"));
+    assertBusy(this::release);
     assertThat(settle()).isEqualTo(State.DRAINING);
-    assertThatThrownBy(() -> open("a")).hasMessageContaining("has no leader");
+    assertThatThrownBy(this::release).hasMessageContaining("has no leader");
 
     brokenGroups.clear();
     assertThat(settleAfterRetryWait()).as("the client gave up").isEqualTo(State.ACTIVE);
   }
 
   @Test
-  void a_downgraded_worker_waits_for_the_drain_and_an_upgraded_one_ends_the_suspension()
-      throws Exception {
-    createWithSmallWrites();
-    int session = openCurrent();
-    assertBusy(() -> heartbeat(session, false));
-    finishDrain();
-    heartbeat(session, false);
-    assertThat(settleAfterRetryWait()).isEqualTo(State.DRAINED);
-
-    heartbeat(session, true);
-    assertThat(settle()).isEqualTo(State.ACTIVE);
-  }
-
-  @Test
   void switching_on_waits_for_existing_sessions_and_switching_off_for_the_backlog()
       throws Exception {
     create("a");
-    int session = openCurrent();
+    open("a");
+    int session = openWithoutSupport().getId();
     set(false);
-    assertThat(routing("a").getFormatVersion()).isZero();
 
     set(true);
-    assertThat(settle()).as("the worker may have been downgraded").isEqualTo(State.DRAINED);
-    heartbeat(session, true);
+    assertThat(settle()).isEqualTo(State.DRAINED);
+    epochOfBeat(session);
     assertThat(settle()).isEqualTo(State.ACTIVE);
 
     assertBusy(() -> set(false));
@@ -233,32 +175,14 @@ class SmallWritesAdmissionTest extends CoordinatorFixture {
             .setOptions(BucketOptions.newBuilder().setSse("s3")));
     finishDrain();
     assertThatThrownBy(() -> set(true)).hasMessageContaining("encryption");
-    assertThat(routing("a").getFormatVersion()).isEqualTo(7);
   }
 
   @Test
   void objects_are_released_only_after_the_drain() throws Exception {
     createWithSmallWrites();
-    SetBucketRequest.Builder release =
-        SetBucketRequest.newBuilder().setFileSystem("a").setBucket("released-0123456789abcdef:b");
-    assertBusy(() -> setBucket(release));
+    assertBusy(this::release);
     finishDrain();
-    setBucket(release);
+    release();
     assertThat(settleAfterRetryWait()).isEqualTo(State.DRAINED);
-  }
-
-  @Test
-  void small_writes_and_older_metaservers_exclude_each_other() throws Exception {
-    register(1, ServerFeatures.CURRENT);
-    register(2, ServerFeatures.FORMAT_6);
-    createWithSmallWrites();
-    assertThat(routing("a").getFileSystem().hasSmallWrites()).isFalse();
-    assertThatThrownBy(() -> set(true)).hasMessageContaining("upgrade");
-    assertThat(routing("a").getFormatVersion()).isZero();
-
-    register(2, ServerFeatures.FORMAT_7);
-    set(true);
-    assertThatThrownBy(() -> register(2, ServerFeatures.FORMAT_6))
-        .hasMessageContaining("format version 7");
   }
 }

@@ -11,7 +11,6 @@ import io.curvefs.metaserver.coordinator.LoneGroup;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.ActivateFileSystem;
 import io.curvefs.proto.BalanceLimits;
@@ -151,10 +150,7 @@ class BalanceRunnerTest {
   }
 
   private static ServerInfo.Builder server(int id) {
-    return ServerInfo.newBuilder()
-        .setId(id)
-        .setHost("host" + id)
-        .setFeatures(ServerFeatures.CURRENT);
+    return ServerInfo.newBuilder().setId(id).setHost("host" + id);
   }
 
   private void join(int id) {
@@ -280,7 +276,7 @@ class BalanceRunnerTest {
   @Test
   void a_run_does_what_the_plan_showed_and_automatic_balancing_leaves_it_so() throws Exception {
     BalanceReply plan = plan();
-    assertThat(plan.getSplitFormatVersion()).isEqualTo(12);
+
     assertThat(run(true).getPlannedList()).isEqualTo(plan.getPlannedList());
 
     BalanceReply after = finish();
@@ -311,7 +307,7 @@ class BalanceRunnerTest {
   }
 
   @Test
-  void neither_an_older_command_nor_the_default_settings_split_a_group() throws Exception {
+  void neither_a_run_without_splits_nor_the_default_settings_split_a_group() throws Exception {
     run(false);
     finish();
     pass(3 * MINUTE);
@@ -348,15 +344,14 @@ class BalanceRunnerTest {
 
   @Test
   void the_plan_names_an_obstacle_and_the_run_splits_once_it_is_gone() throws Exception {
-    change(
-        CoordinatorChange.newBuilder().setSetLimits(BalanceLimits.newBuilder().setFormatHold(11)));
+    server2Differs = true;
+    pass(1);
     assertThat(run(true).getObstaclesList())
         .singleElement()
         .asString()
         .startsWith("cannot split groups 1, 2, 3: ");
     pass(1);
-    change(
-        CoordinatorChange.newBuilder().setSetLimits(BalanceLimits.newBuilder().setFormatHold(0)));
+    server2Differs = false;
 
     assertThat(finish().getDeviationsList()).anyMatch(why -> why.endsWith("can be split now"));
     assertThat(coordinator.tables().splits()).isNotEmpty();
@@ -449,7 +444,8 @@ class BalanceRunnerTest {
   }
 
   @Test
-  void no_split_cancels_the_splits_of_a_run_but_an_older_command_only_joins_it() throws Exception {
+  void no_split_cancels_the_splits_of_a_run_but_a_request_without_a_choice_only_joins_it()
+      throws Exception {
     splitsHang = true;
     run(true);
 

@@ -8,14 +8,12 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.table.CoordinatorStateMachine;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.metaserver.testing.RaftHosts;
-import io.curvefs.proto.BalanceLimits;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.BalanceRequest;
 import io.curvefs.proto.BalanceStep;
@@ -134,15 +132,14 @@ class BalanceStepExecutorTest {
     }
     change(CoordinatorChange.newBuilder().setFormCluster(form));
     for (int id = 1; id <= SERVERS; id++) {
-      register(id, ServerFeatures.CURRENT);
+      register(id);
     }
   }
 
-  private void register(int id, int features) throws Exception {
+  private void register(int id) throws Exception {
     change(
         CoordinatorChange.newBuilder()
-            .setRegisterServer(
-                RegisterServer.newBuilder().setServer(server(id).setFeatures(features))));
+            .setRegisterServer(RegisterServer.newBuilder().setServer(server(id))));
   }
 
   private void change(CoordinatorChange.Builder change) throws Exception {
@@ -226,13 +223,6 @@ class BalanceStepExecutorTest {
         .getBalance();
   }
 
-  private BalanceLimits limits(BalanceLimits.Builder wanted) throws Exception {
-    return new BalanceLimitsHandler(coordinator)
-        .handle(Objects.requireNonNull(coordinator.leaderTerm()), wanted.build())
-        .get(60, TimeUnit.SECONDS)
-        .getBalanceLimits();
-  }
-
   private static BalanceRequest.Builder lead(int group, int server) {
     return BalanceRequest.newBuilder()
         .setKind(BalanceRequest.Kind.LEAD)
@@ -308,21 +298,8 @@ class BalanceStepExecutorTest {
   }
 
   @Test
-  @Tag("extended")
-  void servers_of_an_earlier_version_are_asked_for_nothing() throws Exception {
-    register(1, 0);
-    pass(10 * MINUTE);
-    assertThat(asked).isEmpty();
-    assertThatThrownBy(() -> ask(lead(5, 3))).hasMessageContaining("upgrade it");
-    assertThatThrownBy(() -> ask(BalanceRequest.Kind.PAUSE)).hasMessageContaining("upgrade [1]");
-    assertThatThrownBy(() -> limits(BalanceLimits.newBuilder().setReplicas(5)))
-        .hasMessageContaining("upgrade [1] first");
-    assertThat(limits(BalanceLimits.newBuilder()).getReplicas()).isEqualTo(3);
-  }
-
-  @Test
   void each_server_is_told_of_with_how_long_it_is_up_or_silent() throws Exception {
-    register(4, ServerFeatures.CURRENT); // without groups, and never heard of
+    register(4); // without groups, and never heard of
     pass(MINUTE);
     nanoTime.addAndGet(TimeUnit.SECONDS.toNanos(2));
     List<ServerBalance> servers = ask(BalanceRequest.Kind.SHOW).getServersList();

@@ -9,7 +9,6 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.table.CoordinatorStateMachine;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
@@ -160,12 +159,7 @@ class ClusterCareTest {
   }
 
   private static ServerInfo server(int id) {
-    return ServerInfo.newBuilder()
-        .setId(id)
-        .setHost("host" + id)
-        .setPort(6700)
-        .setFeatures(ServerFeatures.CURRENT)
-        .build();
+    return ServerInfo.newBuilder().setId(id).setHost("host" + id).setPort(6700).build();
   }
 
   /** Each group does at once what it is told. */
@@ -277,23 +271,6 @@ class ClusterCareTest {
     up.remove(3);
     pass(12 * MINUTE);
     assertThat(members()).as("nobody is left to take it").containsOnly(List.of(1, 3, 4));
-  }
-
-  @Test
-  void a_lost_server_of_an_earlier_version_is_replaced_too() throws Exception {
-    form(1, 2, 3);
-    change(
-        CoordinatorChange.newBuilder()
-            .setRegisterServer(
-                RegisterServer.newBuilder().setServer(server(3).toBuilder().clearFeatures())));
-    up.remove(3);
-    register(4);
-    pass(9 * MINUTE);
-    assertThatThrownBy(() -> empty(DrainServerRequest.newBuilder().setId(3)))
-        .hasMessageContaining("3 at host3:6700 first")
-        .hasMessageContaining("10 minutes");
-    pass(3 * MINUTE);
-    assertThat(members()).containsOnly(List.of(1, 2, 4));
   }
 
   @Test

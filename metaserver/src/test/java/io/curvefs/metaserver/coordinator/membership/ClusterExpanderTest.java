@@ -9,7 +9,6 @@ import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.coordinator.LoneGroup;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.ActivateFileSystem;
 import io.curvefs.proto.Client;
@@ -91,7 +90,7 @@ class ClusterExpanderTest {
       form.addGroups(GroupInfo.newBuilder().setId(group).addAllServers(List.of(1, 2, 3)));
     }
     propose(CoordinatorChange.newBuilder().setFormCluster(form));
-    IntStream.rangeClosed(1, 4).forEach(id -> register(id, ServerFeatures.CURRENT));
+    IntStream.rangeClosed(1, 4).forEach(this::register);
     propose(
         CoordinatorChange.newBuilder()
             .setCreateFileSystem(
@@ -118,12 +117,11 @@ class ClusterExpanderTest {
     return outcome.getId();
   }
 
-  private void register(int server, int features) {
+  private void register(int server) {
     propose(
         CoordinatorChange.newBuilder()
             .setRegisterServer(
-                RegisterServer.newBuilder()
-                    .setServer(ServerInfo.newBuilder().setId(server).setFeatures(features))));
+                RegisterServer.newBuilder().setServer(ServerInfo.newBuilder().setId(server))));
   }
 
   /** All servers are heard of; each leads the groups of which it is the first member. */
@@ -244,18 +242,14 @@ class ClusterExpanderTest {
   }
 
   @Test
-  void nothing_grows_while_balancing_is_paused_or_a_server_is_older() throws Exception {
+  void nothing_grows_while_balancing_is_paused() throws Exception {
     propose(
         CoordinatorChange.newBuilder().setSetBalancing(SetBalancing.newBuilder().setPaused(true)));
     round();
     assertThat(groups()).hasSize(14);
 
     propose(CoordinatorChange.newBuilder().setSetBalancing(SetBalancing.getDefaultInstance()));
-    register(4, ServerFeatures.MOVES);
-    round();
-    assertThat(groups()).hasSize(14);
 
-    register(4, ServerFeatures.REPLICA_MAINTENANCE);
     round();
     assertThat(groups()).hasSize(16);
   }

@@ -8,7 +8,6 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.coordinator.LoneGroup;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.ChangeMembers;
 import io.curvefs.proto.CoordinatorChange;
@@ -87,11 +86,7 @@ class ReplicaMoverTest {
       propose(
           CoordinatorChange.newBuilder()
               .setRegisterServer(
-                  RegisterServer.newBuilder()
-                      .setServer(
-                          ServerInfo.newBuilder()
-                              .setId(server)
-                              .setFeatures(ServerFeatures.CURRENT))));
+                  RegisterServer.newBuilder().setServer(ServerInfo.newBuilder().setId(server))));
     }
     beat(4, 0, 1, 2);
     beat(5, 0, 1, 2);

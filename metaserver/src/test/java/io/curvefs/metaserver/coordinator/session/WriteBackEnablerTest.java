@@ -1,18 +1,15 @@
 package io.curvefs.metaserver.coordinator.session;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.coordinator.CoordinatorFixture;
 import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
-import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem.WriteBack;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
-import io.curvefs.proto.Routing;
 import io.curvefs.runtime.rpc.Deadline;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -38,30 +35,25 @@ class WriteBackEnablerTest extends CoordinatorFixture {
     return reply;
   }
 
-  private CoordinateReply serverHeartbeat(int id, int features) throws Exception {
+  private CoordinateReply serverHeartbeat(int id) throws Exception {
     CoordinateRequest.Builder request = CoordinateRequest.newBuilder();
     request
         .getServerHeartbeatBuilder()
         .getServerBuilder()
         .setId(id)
         .setHost("127.0.0.1")
-        .setPort(id)
-        .setFeatures(features);
+        .setPort(id);
     return ask(request);
   }
 
   private void reportJournal(int session) throws Exception {
-    reportJournal(session, 0);
-  }
 
-  private void reportJournal(int session, int formatVersion) throws Exception {
     CoordinateRequest.Builder request = CoordinateRequest.newBuilder();
     request
         .getHeartbeatBuilder()
         .setSession(session)
         .getJournalBuilder()
         .addWriters(session)
-        .setFormatVersion(formatVersion)
         .setAcceptsWrites(true);
     ask(request);
   }
@@ -98,68 +90,16 @@ class WriteBackEnablerTest extends CoordinatorFixture {
   }
 
   @Test
-  void marks_wait_for_the_last_upgrade_and_then_keep_older_servers_out() throws Exception {
-    create("a");
-    serverHeartbeat(1, ServerFeatures.FORMAT_9);
-    serverHeartbeat(2, ServerFeatures.FORMAT_8);
-    int mount = open("a");
-    reportJournal(mount);
-    assertThat(routing("a").getPendingWrites()).isFalse();
-    assertThat(state()).isEqualTo(WriteBack.UNUSED);
-
-    serverHeartbeat(2, ServerFeatures.FORMAT_9);
-    reportJournal(mount);
-    answerGroup();
-    answerGroup();
-
-    until(() -> state() == WriteBack.ENABLED);
-    assertThatThrownBy(() -> serverHeartbeat(2, ServerFeatures.FORMAT_8))
-        .hasMessageContaining("format version 9");
-  }
-
-  private void holdFormat(int version) throws Exception {
-    CoordinateRequest.Builder request = CoordinateRequest.newBuilder();
-    request.getBalanceLimitsBuilder().setFormatHold(version);
-    ask(request);
-  }
-
-  @Test
-  void a_format_hold_keeps_marks_off_and_older_servers_in_until_it_is_lifted() throws Exception {
-    create("a");
-    serverHeartbeat(1, ServerFeatures.FORMAT_9);
-    serverHeartbeat(2, ServerFeatures.FORMAT_8);
-    holdFormat(8);
-    serverHeartbeat(2, ServerFeatures.FORMAT_9);
-    int mount = open("a");
-
-    reportJournal(mount);
-    assertThatThrownBy(() -> ask(CoordinateRequest.newBuilder().setEnableSnapshotLimits("a")))
-        .hasMessageContainingAll("held at 8", "--release");
-    serverHeartbeat(2, ServerFeatures.FORMAT_8);
-    assertThat(state()).isEqualTo(WriteBack.UNUSED);
-
-    serverHeartbeat(2, ServerFeatures.FORMAT_9);
-    holdFormat(0);
-    reportJournal(mount);
-    answerGroup();
-    answerGroup();
-    until(() -> state() == WriteBack.ENABLED);
-    assertThatThrownBy(() -> holdFormat(8)).hasMessageContaining("already has format version 9");
-    assertThatThrownBy(() -> holdFormat(90)).hasMessageContaining("from 8 to");
-  }
-
-  @Test
   void a_journal_is_held_through_a_restart_of_its_worker_until_the_session_ends() throws Exception {
     create("a");
     int mount = open("a");
     reportJournal(mount);
 
     epochOfBeat(mount);
-    assertThat(serverHeartbeat(1, ServerFeatures.CURRENT).getJournals().getWritersList())
-        .containsExactly((long) mount);
+    assertThat(serverHeartbeat(1).getJournals().getWritersList()).containsExactly((long) mount);
 
     close(mount);
-    assertThat(serverHeartbeat(1, ServerFeatures.CURRENT).getJournals().getWritersList()).isEmpty();
+    assertThat(serverHeartbeat(1).getJournals().getWritersList()).isEmpty();
   }
 
   @Test
@@ -182,31 +122,5 @@ class WriteBackEnablerTest extends CoordinatorFixture {
     steps.createPartition(4, id, 13, Duration.ofMinutes(1));
 
     assertThat(flags).containsExactly(false, true);
-  }
-
-  @Test
-  void version_ten_needs_a_new_mount_and_no_hold_and_reaches_running_mounts() throws Exception {
-    create("a");
-    serverHeartbeat(1, ServerFeatures.FORMAT_10);
-    serverHeartbeat(2, ServerFeatures.FORMAT_10);
-    holdFormat(9);
-    int mount = open("a");
-    reportJournal(mount, 10);
-    answerGroup();
-    answerGroup();
-    until(() -> state() == WriteBack.ENABLED);
-    holdFormat(0);
-    reportJournal(mount);
-    Routing before = routing("a");
-    assertThat(before.getFormatVersion()).isEqualTo(9);
-
-    reportJournal(mount, 10);
-    answerGroup();
-    answerGroup();
-
-    assertThat(routing("a").getFormatVersion()).isEqualTo(10);
-    assertThat(routing("a").getEpoch()).isGreaterThan(before.getEpoch());
-    assertThatThrownBy(() -> serverHeartbeat(2, ServerFeatures.FORMAT_9))
-        .hasMessageContaining("format version 10");
   }
 }

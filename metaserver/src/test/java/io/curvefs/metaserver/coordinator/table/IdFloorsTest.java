@@ -39,13 +39,11 @@ class IdFloorsTest extends CoordinatorFixture {
   }
 
   @Test
-  void only_a_slice_time_in_the_future_is_stored_and_raises_the_format_version() throws Exception {
+  void only_a_slice_time_in_the_future_is_stored() throws Exception {
     create(CreateFsRequest.newBuilder().setName("a").setUuid("a").setSliceSecondsMin(now));
     assertThat(routing("a").getFileSystem().getSliceSecondsMin()).isZero();
-    assertThat(routing("a").getFormatVersion()).isZero();
 
     create(CreateFsRequest.newBuilder().setName("b").setUuid("b").setSliceSecondsMin(nextMonth));
     assertThat(routing("b").getFileSystem().getSliceSecondsMin()).isEqualTo(nextMonth);
-    assertThat(routing("b").getFormatVersion()).isEqualTo(6);
   }
 }

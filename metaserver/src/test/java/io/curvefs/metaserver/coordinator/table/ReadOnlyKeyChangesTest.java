@@ -12,12 +12,9 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GetRouting;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.ImportSource;
-import io.curvefs.proto.JoinServer;
 import io.curvefs.proto.ListFsRequest;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.PutSourceRequest;
-import io.curvefs.proto.ServerHeartbeatRequest;
-import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SetBucketRequest;
 import io.curvefs.proto.SetReadOnlyKeysRequest;
 import org.junit.jupiter.api.BeforeEach;
@@ -33,21 +30,6 @@ class ReadOnlyKeyChangesTest extends CoordinatorFixture {
         .setBucket(bucket)
         .setAccessKey(user)
         .setSecretKey(user + "-secret");
-  }
-
-  private static ServerInfo.Builder server(int id, int features) {
-    return ServerInfo.newBuilder()
-        .setId(id)
-        .setHost("127.0.0.1")
-        .setPort(2 * id)
-        .setFeatures(features);
-  }
-
-  private void heartbeat(int id, int features) throws Exception {
-    ask(
-        CoordinateRequest.newBuilder()
-            .setServerHeartbeat(
-                ServerHeartbeatRequest.newBuilder().setServer(server(id, features))));
   }
 
   private void setKeys(String access, String secret) throws Exception {
@@ -134,16 +116,14 @@ class ReadOnlyKeyChangesTest extends CoordinatorFixture {
     removeKeys();
 
     assertThat(seenByReader().getObjectStore().getSecretKey()).isEqualTo("new");
-    assertThat(routing("a").getFormatVersion()).isEqualTo(6);
   }
 
   @Test
-  void unusable_keys_are_rejected_and_leave_the_format_version() throws Exception {
+  void unusable_keys_are_rejected() throws Exception {
     assertThatThrownBy(() -> setKeys("reader", "wrong")).hasMessageContaining("access denied");
     assertThatThrownBy(() -> setKeys("reader", "")).hasMessageContaining("need both");
     assertThatThrownBy(() -> setKeys("writer", "any")).hasMessageContaining("must differ");
     removeKeys();
-    assertThat(routing("a").getFormatVersion()).isZero();
 
     setKeys("reader", "reader-secret");
     SetBucketRequest.Builder same =
@@ -165,29 +145,10 @@ class ReadOnlyKeyChangesTest extends CoordinatorFixture {
     request.getReadOnlyKeysBuilder().setSecretKey("list-only");
     assertThatThrownBy(() -> create(request)).hasMessageContaining("cannot read the bucket");
     assertThatThrownBy(() -> routing("b")).hasMessageContaining("'b'");
-    assertThat(routing("a").getFormatVersion()).isZero();
 
     request.getReadOnlyKeysBuilder().setSecretKey("reader-secret");
     create(request);
 
     assertThat(routing("b").getFileSystem().getReadOnlyKeys()).isEqualTo(request.getReadOnlyKeys());
-    assertThat(routing("b").getFormatVersion()).isEqualTo(6);
-  }
-
-  @Test
-  void read_only_keys_and_older_metaservers_exclude_each_other() throws Exception {
-    heartbeat(1, ServerFeatures.CURRENT);
-    heartbeat(2, ServerFeatures.IMPORTS);
-    assertThatThrownBy(() -> setKeys("reader", "reader-secret"))
-        .hasMessageContaining("upgrade 2 at 127.0.0.1:4 first");
-
-    heartbeat(2, ServerFeatures.FORMAT_6);
-    setKeys("reader", "reader-secret");
-
-    assertThatThrownBy(() -> heartbeat(2, ServerFeatures.IMPORTS))
-        .hasMessageContaining("format version 6");
-    JoinServer.Builder join = JoinServer.newBuilder().setServer(server(3, ServerFeatures.IMPORTS));
-    assertThatThrownBy(() -> ask(CoordinateRequest.newBuilder().setJoinServer(join)))
-        .hasMessageContaining("format version 6");
   }
 }

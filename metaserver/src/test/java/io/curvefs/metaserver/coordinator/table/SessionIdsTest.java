@@ -11,8 +11,6 @@ import io.curvefs.proto.FormCluster;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.OpenSession;
-import io.curvefs.proto.RegisterServer;
-import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.Session;
 import org.junit.jupiter.api.Test;
 
@@ -48,17 +46,6 @@ class SessionIdsTest {
                     .setIdMin(idMin)));
   }
 
-  private void register(int id, boolean eras) {
-    apply(
-        CoordinatorChange.newBuilder()
-            .setRegisterServer(
-                RegisterServer.newBuilder()
-                    .setServer(
-                        ServerInfo.newBuilder()
-                            .setId(id)
-                            .setFeatures(eras ? ServerFeatures.VERSION_EPOCHS : 0))));
-  }
-
   @Test
   void they_are_above_all_that_were_given_since_a_copy_was_made() {
     form(1);
@@ -71,25 +58,6 @@ class SessionIdsTest {
     assertThat(open(5_000)).isEqualTo(5_000);
     assertThat(open(5_000)).as("in the same second").isEqualTo(5_001);
     assertThat(open(4_000)).as("by a clock that is behind").isEqualTo(5_002);
-  }
-
-  @Test
-  void replicas_of_earlier_releases_are_not_asked_for_what_they_do_not_understand() {
-    form(1, 2, 3);
-    register(1, true);
-    register(2, true);
-    assertThat(tables.haveVersionEpochs()).as("nothing is known of the third").isFalse();
-    register(3, false);
-    assertThat(tables.haveVersionEpochs()).isFalse();
-    register(3, true);
-    assertThat(tables.haveVersionEpochs()).isTrue();
-    assertThat(tables.routing().getAttributesWithCommits()).as("nor do mounts ask").isFalse();
-  }
-
-  @Test
-  void a_metaserver_alone_understands_itself() {
-    form(1);
-    assertThat(tables.haveVersionEpochs()).isTrue();
   }
 
   @Test

@@ -7,7 +7,6 @@ import io.curvefs.space.device.UnansweredWriteListener;
 import io.curvefs.space.device.UnusableDeviceException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
 
@@ -162,11 +161,6 @@ public final class IdentityCheckedDevice implements BlockDevice {
   @Override
   public boolean isSettled() {
     return device.isSettled();
-  }
-
-  @Override
-  public Duration writeDelayMax() {
-    return device.writeDelayMax();
   }
 
   @Override

@@ -14,7 +14,6 @@ import java.lang.ref.Reference;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -75,7 +74,7 @@ public final class LocalDevice implements BlockDevice {
   private final AtomicInteger syncs = new AtomicInteger();
 
   private final AtomicBoolean closed = new AtomicBoolean();
-  private final Duration writeDelayMax;
+
   private final long resendNanos;
   private volatile boolean discards;
   private volatile long size;
@@ -100,7 +99,7 @@ public final class LocalDevice implements BlockDevice {
     this.directDescriptor = cached ? LocalDeviceKind.openDirect(descriptor) : descriptor;
     this.reads = new AioReader(directDescriptor, ioPool);
     this.discards = options.discards() && mapping.mayDiscard();
-    this.writeDelayMax = mapping.writeDelayMax();
+
     this.resendNanos = mapping.resendNanos();
   }
 
@@ -331,11 +330,6 @@ public final class LocalDevice implements BlockDevice {
   @Override
   public boolean isSettled() {
     return ioPool.isSettled();
-  }
-
-  @Override
-  public Duration writeDelayMax() {
-    return writeDelayMax;
   }
 
   private <T> T run(String what, BlockingIoPool.BlockingCall<T> call) throws IOException {

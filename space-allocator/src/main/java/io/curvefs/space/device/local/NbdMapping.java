@@ -6,9 +6,6 @@ import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.time.temporal.ChronoUnit;
-import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 
 /**
@@ -22,14 +19,12 @@ import java.util.List;
  * @param mayDiscard whether discards are safe on the device
  * @param isExclusive whether curve-nbd is known to run without {@code --no-exclusive}. It then
  *     caches unallocated chunks as zeros, and nothing keeps other hosts from writing to them
- * @param writeDelayMax see {@link io.curvefs.space.device.BlockDevice#writeDelayMax}
  * @param resendNanos the earliest time after which the kernel sends a request again on another
  *     connection. NBD cannot cancel the first copy
  */
-record NbdMapping(
-    boolean mayDiscard, boolean isExclusive, Duration writeDelayMax, long resendNanos) {
+record NbdMapping(boolean mayDiscard, boolean isExclusive, long resendNanos) {
   /** No known restrictions. */
-  static final NbdMapping NONE = new NbdMapping(true, false, Duration.ZERO, Long.MAX_VALUE);
+  static final NbdMapping NONE = new NbdMapping(true, false, Long.MAX_VALUE);
 
   /** The default of the block layer. */
   private static final Duration KERNEL_TIMEOUT = Duration.ofSeconds(30);
@@ -38,9 +33,6 @@ record NbdMapping(
   private static final Duration KERNEL_TICK_MAX = Duration.ofMillis(10);
 
   private static final String CURVE_NBD = "curve-nbd";
-
-  /** The default of {@code curve-nbd map}, unless {@code --timeout} overrides it. */
-  private static final Duration CURVE_TIMEOUT = Duration.ofHours(1);
 
   /**
    * The initial PID namespace, in which the kernel reports process ids. Its inode number is fixed.
@@ -92,7 +84,6 @@ record NbdMapping(
     return new NbdMapping(
         mayDiscard && other.mayDiscard,
         isExclusive || other.isExclusive,
-        writeDelayMax.compareTo(other.writeDelayMax) > 0 ? writeDelayMax : other.writeDelayMax,
         Math.min(resendNanos, other.resendNanos));
   }
 
@@ -104,7 +95,7 @@ record NbdMapping(
     if (!Files.readSymbolicLink(namespace).toString().equals(INITIAL_PID_NAMESPACE)) {
       // In a container, the pid refers to another process or to none, so assume that it may be
       // curve-nbd.
-      return new NbdMapping(false, false, timeout, resendNanos);
+      return new NbdMapping(false, false, resendNanos);
     }
     String process = Files.readString(device.resolve("pid")).strip();
     Path commandLine = root.resolve("proc/" + process + "/cmdline");
@@ -113,29 +104,13 @@ record NbdMapping(
             ? List.of(Files.readString(commandLine, StandardCharsets.ISO_8859_1).split("\0"))
             : List.of(); // for example nbd-client, which exits after setup
     return isCurve(command)
-        ? new NbdMapping(false, !command.contains("--no-exclusive"), timeout(command), resendNanos)
-        : new NbdMapping(true, false, Duration.ZERO, resendNanos);
+        ? new NbdMapping(false, !command.contains("--no-exclusive"), resendNanos)
+        : new NbdMapping(true, false, resendNanos);
   }
 
   private static boolean isCurve(List<String> command) {
     return !command.isEmpty()
         && command.get(0).substring(command.get(0).lastIndexOf('/') + 1).equals(CURVE_NBD);
-  }
-
-  /** Parses {@code --timeout N} or {@code --timeout=N}; 0 means no timeout. */
-  private static Duration timeout(List<String> command) {
-    List<String> words = new ArrayList<>();
-    command.forEach(word -> words.addAll(Arrays.asList(word.split("=", 2))));
-    int option = words.indexOf("--timeout");
-    if (option < 0 || option + 1 == words.size()) {
-      return CURVE_TIMEOUT;
-    }
-    try {
-      long seconds = Long.parseLong(words.get(option + 1));
-      return seconds == 0 ? ChronoUnit.FOREVER.getDuration() : Duration.ofSeconds(seconds);
-    } catch (NumberFormatException e) {
-      return CURVE_TIMEOUT;
-    }
   }
 
   /** Returns the kernel's I/O timeout for the device; zero if this kernel does not report it. */

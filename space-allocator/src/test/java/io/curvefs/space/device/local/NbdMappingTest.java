@@ -10,11 +10,9 @@ import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.device.testing.Blocks;
 import io.curvefs.space.device.testing.LoopDevice;
 import io.curvefs.space.device.testing.SparseFile;
-import io.curvefs.space.format.QuarantinePeriod;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.BooleanSupplier;
@@ -81,46 +79,45 @@ class NbdMappingTest {
     return LocalDevice.block(loop.uri(), loop.path(), DeviceOptions.DEFAULT, root);
   }
 
-  private void check(boolean discards, Duration lateWritesMax) throws IOException {
+  private void check(boolean discards) throws IOException {
     try (BlockDevice device = open()) {
       device.write(Blocks.random(1 << 20, 1), 0);
       device.flush();
       assertThat(device.discard(0, 1 << 20)).isEqualTo(discards);
-      assertThat(device.writeDelayMax()).isEqualTo(lateWritesMax);
     }
     assertThat(SparseFile.allocated(image) < 1 << 20).isEqualTo(discards);
   }
 
   @Test
-  void a_curve_volume_is_not_discarded_and_holds_writes_for_its_time_out() throws IOException {
+  void a_curve_volume_is_not_discarded() throws IOException {
     servedBy("/usr/bin/curve-nbd", "map", "--no-exclusive", "cbd:pool//vol_user_");
-    check(false, Duration.ofHours(1));
+    check(false);
     servedBy("curve-nbd", "--timeout=120", "map", "cbd:pool//vol_user_");
-    check(false, Duration.ofMinutes(2));
+    check(false);
   }
 
   @Test
   void so_is_what_lies_on_one() throws IOException {
     servedBy("curve-nbd", "map", "cbd:pool//vol_user_", "--timeout", "300");
     leadsTo(Files.createDirectory(nbd.resolve("nbd0p1")));
-    check(false, Duration.ofMinutes(5));
+    check(false);
     Path logical = root.resolve("sys/devices/virtual/block/dm-0/slaves");
     Files.createSymbolicLink(Files.createDirectories(logical).resolve("nbd0"), nbd);
     leadsTo(logical.resolveSibling("."));
-    check(false, Duration.ofMinutes(5));
+    check(false);
   }
 
   @Test
   void what_cannot_be_seen_from_a_container_may_be_one() throws IOException {
     servedBy("java"); // has that number in here
     namespace("pid:[4026532200]");
-    check(false, Duration.ofHours(1));
+    check(false);
   }
 
   @Test
   void exports_of_other_servers_are_discarded() throws IOException {
     servedBy("nbd-client", "host", "/dev/nbd0");
-    check(true, Duration.ZERO);
+    check(true);
   }
 
   @Test
@@ -137,23 +134,6 @@ class NbdMappingTest {
     assertThatThrownBy(
             () -> BlockDeviceFactory.open(loop.uri() + "?nodiscards", DeviceOptions.DEFAULT))
         .hasMessageContaining("'?nodiscard' and nothing else");
-  }
-
-  @Test
-  void freed_space_must_rest_for_longer_than_a_write_can_be_late() throws IOException {
-    servedBy("curve-nbd", "map", "cbd:pool//vol_user_");
-    try (BlockDevice device = open()) {
-      assertThat(QuarantinePeriod.min(device)).isEqualTo(Duration.ofSeconds(5400));
-      QuarantinePeriod.require(device, Duration.ofSeconds(5400), "--quarantine");
-      assertThatThrownBy(
-              () -> QuarantinePeriod.require(device, Duration.ofSeconds(180), "--quarantine"))
-          .hasMessageContainingAll(loop.uri(), "3600 s", "--timeout 120", "--quarantine 5400");
-    }
-    servedBy("curve-nbd", "map", "cbd:pool//vol_user_", "--timeout", "0");
-    try (BlockDevice device = open()) {
-      assertThatThrownBy(() -> QuarantinePeriod.min(device))
-          .hasMessageContaining("never times out a write");
-    }
   }
 
   @Test

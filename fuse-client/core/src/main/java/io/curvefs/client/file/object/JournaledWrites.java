@@ -231,12 +231,11 @@ public final class JournaledWrites {
    * Fills in the length and the condition of a mark that covers the blocks up to the given one.
    * Returns false if the blocks cannot be marked, and must be committed instead.
    */
-  public boolean prepareMark(
-      MarkPending.Builder mark, PendingBlock last, boolean isLate, boolean hasAppendedMarks) {
+  public boolean prepareMark(MarkPending.Builder mark, PendingBlock last, boolean isLate) {
     synchronized (lock) {
       mark.getWriteBuilder()
           .setLength(pending.endUpTo(last.sequence()))
-          .setAppended(pending.hasOnlyAppends() && hasAppendedMarks);
+          .setAppended(pending.hasOnlyAppends());
       mark.getWriteBuilder().setEndsLine(overlay.endsLine() && mark.getWrite().getAppended());
       for (PendingBlock block : pending.journaledPrefix()) {
         if (!marks.cover(block)) {

@@ -60,7 +60,7 @@ final class JournalPlacement implements FileJournal {
 
   @Override
   public JournalPosition append(PendingBlock block, List<ByteBuffer> content) {
-    boolean hasFormat10 = store.meta().pendingWrites().hasFormat10();
+
     block.setRestoredMillis(store.meta().fileSystem().getRestoredMillis());
     NewBlock record =
         new NewBlock(
@@ -71,13 +71,12 @@ final class JournalPlacement implements FileJournal {
             block.fileEnd(),
             block.mtime(),
             chunks.generation(),
-            hasFormat10 ? block.basis().version() : -1,
+            block.basis().version(),
             block.placement(),
             block.restoredMillis());
     if (!isPlaced) {
-      // Before format version 10, an inode has room for the watermarks of only four writers, so
-      // files are not spread over the journals.
-      Journal chosen = uploads.journals().choose(record, hasFormat10);
+
+      Journal chosen = uploads.journals().choose(record);
       if (chosen == null) {
         return bypass();
       }

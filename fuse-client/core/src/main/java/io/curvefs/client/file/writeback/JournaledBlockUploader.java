@@ -203,11 +203,7 @@ final class JournaledBlockUploader
 
   @Override
   public boolean keepAppends() throws IOException {
-    // Before format version 10, the next mount keeps appends anyway.
-    PendingBlock last =
-        store.meta().pendingWrites().hasFormat10()
-            ? journaled.lastIfAppendsAreUnmarked(state.isLate())
-            : null;
+    PendingBlock last = journaled.lastIfAppendsAreUnmarked(state.isLate());
     if (last == null) {
       return false;
     }

@@ -57,8 +57,7 @@ record PendingMarkSender(
     MarkPending.Builder mark =
         MarkPending.newBuilder()
             .setInode(inode.value())
-            // The leader may not have learned yet that the cluster has format version 10.
-            .setOrdered(marks.hasFormat10())
+            .setOrdered(true)
             .setMtime(last.mtime())
             .setChanged(last.changed())
             .setWrite(
@@ -66,7 +65,7 @@ record PendingMarkSender(
                     .newMark()
                     .setWriter(last.position().writer())
                     .setSequence(last.position().sequence()));
-    if (!journaled.prepareMark(mark, last, state.isLate(), marks.hasAppendedMarks())) {
+    if (!journaled.prepareMark(mark, last, state.isLate())) {
       return false;
     }
     chunks.passGenerationTo(mark::setGeneration);

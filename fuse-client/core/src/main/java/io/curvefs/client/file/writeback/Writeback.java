@@ -17,8 +17,6 @@ import io.curvefs.client.meta.session.PendingWriteClient;
 import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Timestamp;
-import io.curvefs.slice.FormatHold;
-import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
@@ -101,15 +99,8 @@ public final class Writeback implements BlockSinkProvider {
     PendingWriteClient marks = store.meta().pendingWrites();
     marks.hold(journals::held);
     if (journals.held().getAcceptsWrites() && !marks.isAvailable()) {
-      FormatHold format = FormatHold.of(store.meta().routing());
       log.warn(
-          format.blocks(PendingWrites.FORMAT_VERSION)
-              ? format.explain(
-                  PendingWrites.FORMAT_VERSION,
-                  "close and fsync wait for the upload, because write-back works")
-              : "write-back: close and fsync wait for the upload until all metaservers run release"
-                  + " 0.6 or later and have enabled write-back, because other hosts would read"
-                  + " incomplete files");
+          "write-back: close and fsync wait for the upload until the metaservers have enabled write-back, because other hosts would read incomplete files");
     }
     for (Journal journal : journals.all()) {
       journal.recovered().stream()

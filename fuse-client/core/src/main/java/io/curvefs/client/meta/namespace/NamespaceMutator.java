@@ -28,9 +28,7 @@ import io.curvefs.proto.Link;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.RemoveDir;
 import io.curvefs.proto.Rename;
-import io.curvefs.proto.Routing;
 import io.curvefs.proto.Unlink;
-import io.curvefs.slice.FormatHold;
 import java.util.List;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -40,7 +38,6 @@ import org.jspecify.annotations.Nullable;
  * immediately. Thread-safe.
  */
 public final class NamespaceMutator implements BatchNamespace {
-  private static final int LINK_LISTS_FORMAT_VERSION = 12;
 
   private final MetaClient meta;
   private final MutationChannel changes;
@@ -282,45 +279,12 @@ public final class NamespaceMutator implements BatchNamespace {
 
   public Attributes link(InodeId inode, InodeId parent, ByteString name) throws ErrorCodeException {
     Link.Builder link =
-        Link.newBuilder()
-            .setInode(inode.value())
-            .setParent(parent.value())
-            .setName(name)
-            .setListed(crossesQuotas(inode, parent) && enableLinkLists());
+        Link.newBuilder().setInode(inode.value()).setParent(parent.value()).setName(name);
     MutationResult changed =
         mutateEntry(parent, name, () -> changes.changeOnce(parent, mutation().setLink(link)));
     changed(parent, name, inode, changed);
     inodeCache.expire(inode);
     return inodeCache.putMutated(changed);
-  }
-
-  /** Uses the cache, because the kernel has just looked both inodes up. */
-  private boolean crossesQuotas(InodeId file, InodeId directory) {
-    Attributes from = inodeCache.lastAttributes(file);
-    Attributes to = inodeCache.lastAttributes(directory);
-    return from != null
-        && to != null
-        && !from.extras().getTreesList().equals(to.extras().getTreesList());
-  }
-
-  /**
-   * Raises the format version if necessary, so that a file's charge can follow its links. Returns
-   * false if an older metaserver or a hold prevents that.
-   */
-  private boolean enableLinkLists() throws ErrorCodeException {
-    Routing routing = meta.routing();
-    try {
-      if (routing.getFormatVersion() < LINK_LISTS_FORMAT_VERSION
-          && routing.getLinkLists()
-          && !FormatHold.of(routing).blocks(LINK_LISTS_FORMAT_VERSION)) {
-        meta.enableLinkLists();
-      }
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.WRONG_STATE) {
-        throw e;
-      }
-    }
-    return meta.routing().getFormatVersion() >= LINK_LISTS_FORMAT_VERSION;
   }
 
   public void rename(InodeId parent, ByteString name, InodeId newParent, ByteString newName)

@@ -5,7 +5,6 @@ import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.client.state.MountState;
-import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.GroupSplits;
 import io.curvefs.id.InodeId;
@@ -513,39 +512,6 @@ public final class MetaClient implements AutoCloseable {
   /** Sets the source of the counters that are added to the site's. The supplier must not block. */
   public void reportSiteReads(Supplier<SiteReads> counters) {
     sessionRpc.reportSiteReads(counters);
-  }
-
-  /** Raises the cluster to the format version that snapshot limits and charged snapshots need. */
-  public void enableSnapshotLimits() throws ErrorCodeException {
-    if (!routing().getPendingWrites()) {
-      throw new ErrorCodeException(
-          ErrorCode.EOPNOTSUPP,
-          "snapshot limits need all metaservers to support format version 9: upgrade them");
-    }
-    CoordinateRequest.Builder request =
-        CoordinateRequest.newBuilder()
-            .setCluster(ClusterIdTag.of(cluster()))
-            .setEnableSnapshotLimits(fileSystem().getName());
-    RpcFutures.await(scheduler(), leaders.coordinate(request, Duration.ofMinutes(1)));
-  }
-
-  /**
-   * Raises the cluster to the format version that write intents need, and refreshes the routing.
-   */
-  public void enableWriteIntents() throws ErrorCodeException {
-    raiseFormatVersion(
-        CoordinateRequest.newBuilder().setEnableWriteIntents(fileSystem().getName()));
-  }
-
-  /** Like {@link #enableWriteIntents}, for the lists of a file's hard links. */
-  public void enableLinkLists() throws ErrorCodeException {
-    raiseFormatVersion(CoordinateRequest.newBuilder().setEnableLinkLists(fileSystem().getName()));
-  }
-
-  private void raiseFormatVersion(CoordinateRequest.Builder request) throws ErrorCodeException {
-    request.setCluster(ClusterIdTag.of(cluster()));
-    RpcFutures.await(scheduler, leaders.coordinate(request, operationTimeout));
-    routes.refresh();
   }
 
   /** Returns the host name in this client's sessions. */

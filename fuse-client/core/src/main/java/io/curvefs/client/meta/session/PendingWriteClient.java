@@ -11,8 +11,6 @@ import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.runtime.rpc.Deadline;
-import io.curvefs.slice.FormatHold;
-import io.curvefs.slice.PendingWrites;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -44,57 +42,20 @@ public final class PendingWriteClient {
 
   /**
    * Reports a journal now, and with every heartbeat and session from now on. Marks of a writer that
-   * no live session reports are lost. Waits briefly until marks are available, if they can be.
+   * no live session reports are lost. Waits briefly until marks are available.
    *
    * @param journal must not block, and must list a writer until all its blocks are committed
    */
   public void hold(Supplier<HeldJournal> journal) {
     Deadline deadline = Deadline.in(meta.scheduler(), ENABLING_MAX);
     try {
-      sessions.reportJournal(
-          () ->
-              journal.get().toBuilder()
-                  .setFormatVersion(PendingWrites.REWRITES_FORMAT_VERSION)
-                  .build(),
-          deadline);
-      while (journal.get().getAcceptsWrites()
-          && meta.routing().getPendingWrites()
-          && (!isEnabled() || isFormat10Due())
-          && !deadline.hasPassed()) {
+      sessions.reportJournal(journal, deadline);
+      while (journal.get().getAcceptsWrites() && !isEnabled() && !deadline.hasPassed()) {
         meta.scheduler().pause(ENABLING_PAUSE);
         sessions.refreshRouting(deadline);
-        if (FormatHold.of(meta.routing()).blocks(PendingWrites.FORMAT_VERSION)) {
-          return;
-        }
       }
     } catch (ErrorCodeException e) {
       log.info("the next heartbeat will report the write-back journal: {}", e.getMessage());
-    }
-  }
-
-  private boolean isFormat10Due() {
-    return !hasFormat10()
-        && meta.routing().getRewrites()
-        && !FormatHold.of(meta.routing()).blocks(PendingWrites.REWRITES_FORMAT_VERSION);
-  }
-
-  /** Whether the cluster has format version 10. Can become true at any time. Never waits. */
-  public boolean hasFormat10() {
-    return meta.routing().getFormatVersion() >= PendingWrites.REWRITES_FORMAT_VERSION;
-  }
-
-  /**
-   * Whether marks may be {@code appended}. A hold keeps the log fit for a downgrade. Never waits.
-   */
-  public boolean hasAppendedMarks() {
-    return meta.routing().getAppendedMarks() && meta.routing().getFormatHold() == 0;
-  }
-
-  /** Asks the coordinator, and fails if a {@link FormatHold} blocks write-back. */
-  public void requireNoFormatHold(String what) throws ErrorCodeException {
-    if (meta.routing().getFormatVersion() < PendingWrites.FORMAT_VERSION) {
-      meta.refreshFileSystem();
-      FormatHold.of(meta.routing()).requireAllows(PendingWrites.FORMAT_VERSION, what);
     }
   }
 

@@ -21,8 +21,10 @@ import io.curvefs.runtime.metrics.BuildVersion;
 import io.curvefs.runtime.rpc.ClusterIdTag;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.ProtocolVersion;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.slice.FormatVersion;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.LongSupplier;
@@ -123,6 +125,13 @@ final class SessionRpcClient {
                             .setSite(description.getSite())),
                 deadline)
             .getRouting();
+    ProtocolVersion.requireSupported(latest);
+    if (latest.getFormatVersion() < FormatVersion.PREVIOUS) {
+      throw new ErrorCodeException(
+          ErrorCode.WRONG_STATE,
+          "the cluster has format version %d, and this release needs version %d: upgrade the metaservers first"
+              .formatted(latest.getFormatVersion(), FormatVersion.PREVIOUS));
+    }
     String uuid = routes.fileSystem().getUuid();
     if (!uuid.isEmpty() && !uuid.equals(latest.getFileSystem().getUuid())) {
       throw new ErrorCodeException(

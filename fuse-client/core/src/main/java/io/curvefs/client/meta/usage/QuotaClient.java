@@ -76,9 +76,6 @@ public final class QuotaClient {
     SetQuota.Builder set = SetQuota.newBuilder().setDirectory(directory.value());
     if (quota != null) {
       set.setQuota(quota);
-      if (quota.hasSnapshotBytesMax()) {
-        meta.enableSnapshotLimits();
-      }
     }
     meta.mutations().change(directory, MutateRequest.newBuilder().setSetQuota(set));
   }

@@ -35,7 +35,7 @@ public record ChooseWritebackJob(TreeServices mount, WritebackMode mode, boolean
       throw new ErrorCodeException(
           ErrorCode.EOPNOTSUPP, "write-back needs a file system in a bucket, not on volumes");
     }
-    mount.meta().pendingWrites().requireNoFormatHold("write-back can be set for a directory");
+
     // Undoing an enable leaves no setting, so a later enable of an ancestor applies here too.
     InodeExtras.Builder setting = InodeExtras.newBuilder();
     if (enabled || isInherited(directory)) {

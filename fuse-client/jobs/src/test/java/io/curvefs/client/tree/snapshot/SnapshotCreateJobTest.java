@@ -511,10 +511,7 @@ class SnapshotCreateJobTest {
     snapshot(context(JobCaller.ROOT), "nightly1", 0);
     limitSnapshots(InodeId.ROOT, 25);
     SnapshotLimits.chargeExisting(other.namespace, InodeId.ROOT);
-    CoordinateRequest.Builder routing = CoordinateRequest.newBuilder();
-    routing.getGetRoutingBuilder();
-    assertThat(cluster.coordinate(routing).getRouting().getFormatVersion())
-        .isGreaterThanOrEqualTo(9);
+
     assertThat(snapshotBytes(InodeId.ROOT)).isEqualTo(10);
 
     snapshot(context(USER), "v2", 0);

@@ -3,7 +3,6 @@ package io.curvefs.client.file.volume;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.RpcFutures;
-import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
@@ -11,11 +10,9 @@ import io.curvefs.proto.EndWriteIntents;
 import io.curvefs.proto.GetHeldSpace;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
-import io.curvefs.proto.Routing;
 import io.curvefs.proto.WriteIntent;
 import io.curvefs.proto.WriterHold;
 import io.curvefs.runtime.rpc.Deadline;
-import io.curvefs.slice.FormatHold;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -29,7 +26,6 @@ import java.util.function.Predicate;
  * Thread-safe.
  */
 public final class HeldSpaceClient implements WriteIntentStore {
-  public static final int FORMAT_VERSION = 11;
 
   /** For requests that are repeated later anyway. */
   private static final Duration TIMEOUT = Duration.ofSeconds(10);
@@ -38,34 +34,6 @@ public final class HeldSpaceClient implements WriteIntentStore {
 
   public HeldSpaceClient(MetaClient meta) {
     this.meta = meta;
-  }
-
-  /** Whether the cluster has write intents, or a writer can enable them. */
-  public static boolean isSupported(Routing routing) {
-    return routing.getWriteIntents() && !FormatHold.of(routing).blocks(FORMAT_VERSION);
-  }
-
-  @Override
-  public boolean isEnabled() {
-    return meta.routing().getFormatVersion() >= FORMAT_VERSION;
-  }
-
-  /**
-   * Raises the format version if necessary. Returns false if an older metaserver or a hold prevents
-   * that.
-   */
-  boolean enable() throws ErrorCodeException {
-    try {
-      if (!isEnabled() && isSupported(meta.routing())) {
-        meta.enableWriteIntents();
-      }
-    } catch (ErrorCodeException e) {
-
-      if (e.errorCode() != ErrorCode.WRONG_STATE) {
-        throw e;
-      }
-    }
-    return isEnabled();
   }
 
   @Override
@@ -130,14 +98,13 @@ public final class HeldSpaceClient implements WriteIntentStore {
 
   private Map<Integer, List<WriterHold>> holds(String machine) throws ErrorCodeException {
     Map<Integer, List<WriterHold>> byGroup = new TreeMap<>();
-    if (isEnabled()) {
-      for (RaftGroupId group : meta.groups()) {
-        ReadRequest.Builder request =
-            ReadRequest.newBuilder().setGetHeldSpace(GetHeldSpace.newBuilder().setMachine(machine));
-        CompletableFuture<ReadReply> reply =
-            meta.reads().send(group, request, 0, Deadline.in(meta.scheduler(), TIMEOUT));
-        byGroup.put(group.value(), RpcFutures.await(meta.scheduler(), reply).getWriterHoldsList());
-      }
+
+    for (RaftGroupId group : meta.groups()) {
+      ReadRequest.Builder request =
+          ReadRequest.newBuilder().setGetHeldSpace(GetHeldSpace.newBuilder().setMachine(machine));
+      CompletableFuture<ReadReply> reply =
+          meta.reads().send(group, request, 0, Deadline.in(meta.scheduler(), TIMEOUT));
+      byGroup.put(group.value(), RpcFutures.await(meta.scheduler(), reply).getWriterHoldsList());
     }
     return byGroup;
   }

@@ -6,13 +6,11 @@ import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.StateRecord;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
-import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -21,8 +19,7 @@ import org.slf4j.LoggerFactory;
  * Returns the blocks that earlier workers of this mount had reserved, which the session would
  * otherwise keep until the unmount. Grants in a Raft group have increasing numbers, so a number is
  * enough to tell their blocks from this worker's. A dead worker's write may still reach the device,
- * so the blocks pass through a quarantine: here, or with write intents in the metaserver.
- * Thread-safe.
+ * so the blocks pass through the metaserver's quarantine. Thread-safe.
  */
 final class InheritedReservations {
   private static final Logger log = LoggerFactory.getLogger(InheritedReservations.class);
@@ -32,11 +29,8 @@ final class InheritedReservations {
 
   private static final int SESSION = 1;
   private static final int NUMBER = 2;
-  private static final int DUE = 3;
 
   private final MountState state;
-  private final LongSupplier nanoTime;
-  private final long dueNanos;
 
   /** {@link RecordKind#BLOCKS_TO_RETURN} records. */
   private final List<StateRecord> toReturn = new CopyOnWriteArrayList<>();
@@ -68,15 +62,9 @@ final class InheritedReservations {
     }
   }
 
-  /**
-   * Schedules the return of the inherited blocks.
-   *
-   * @param nanoTime a clock that all processes of this host share
-   */
-  InheritedReservations(MountState state, Duration quarantine, LongSupplier nanoTime) {
+  /** Schedules the return of the inherited blocks. */
+  InheritedReservations(MountState state) {
     this.state = state;
-    this.nanoTime = nanoTime;
-    this.dueNanos = nanoTime.getAsLong() + quarantine.toNanos();
     toReturn.addAll(state.inherited(RecordKind.BLOCKS_TO_RETURN));
     for (StateRecord last : state.inherited(RecordKind.LAST_GRANT)) {
       groups.put((int) last.get(GROUP), new GroupGrants(last, true));
@@ -86,7 +74,7 @@ final class InheritedReservations {
 
   private void schedule(long group, long session, long numberMax) {
     if (session != 0 && numberMax > 0) { // the metaserver takes 0 for no limit
-      toReturn.add(state.add(RecordKind.BLOCKS_TO_RETURN, group, session, numberMax, dueNanos));
+      toReturn.add(state.add(RecordKind.BLOCKS_TO_RETURN, group, session, numberMax));
     }
   }
 
@@ -122,23 +110,20 @@ final class InheritedReservations {
     }
   }
 
-  /** Returns the blocks that are due. After a failure, the next call tries again. */
+  /** Returns the inherited blocks. After a failure, the next call tries again. */
   void releaseDue(ReservationReleaser releaser) {
-    long now = nanoTime.getAsLong();
+
     for (StateRecord blocks : List.copyOf(toReturn)) {
-      if (now - blocks.get(DUE) >= 0 || now - dueNanos >= 0) {
-        try {
-          releaser.release(
-              (int) blocks.get(GROUP),
-              new SessionId((int) blocks.get(SESSION)),
-              blocks.get(NUMBER));
-        } catch (ErrorCodeException e) {
-          log.debug("cannot return the blocks of an earlier worker yet: {}", e.getMessage());
-          return;
-        }
-        toReturn.remove(blocks);
-        blocks.remove();
+
+      try {
+        releaser.release(
+            (int) blocks.get(GROUP), new SessionId((int) blocks.get(SESSION)), blocks.get(NUMBER));
+      } catch (ErrorCodeException e) {
+        log.debug("cannot return the blocks of an earlier worker yet: {}", e.getMessage());
+        return;
       }
+      toReturn.remove(blocks);
+      blocks.remove();
     }
   }
 }

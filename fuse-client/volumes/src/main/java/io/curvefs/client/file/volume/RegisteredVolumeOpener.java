@@ -7,7 +7,6 @@ import io.curvefs.space.VolumeUri;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.open.BlockDeviceFactory;
-import io.curvefs.space.format.QuarantinePeriod;
 import io.curvefs.space.format.VolumeHeaderOperations;
 import io.curvefs.space.format.VolumeIdentity;
 import java.io.IOException;
@@ -24,43 +23,8 @@ public final class RegisteredVolumeOpener implements VolumeOpener {
     this.meta = meta;
   }
 
-  /**
-   * Returns an opener for writers. If the cluster cannot store write intents, it rejects a device
-   * that may execute a write long after it timed out, unless the quarantine period is long enough
-   * to cover that.
-   */
-  public VolumeOpener forWriting() {
-    return (number, operationMax) -> {
-      BlockDevice device = open(number, operationMax);
-      boolean safe = false;
-      try {
-        if (!new HeldSpaceClient(meta).enable()) {
-          requireSafeQuarantine(device, meta.fileSystem());
-        }
-        safe = true;
-        return device;
-      } finally {
-        if (!safe) {
-          device.close();
-        }
-      }
-    };
-  }
-
-  /** See {@link QuarantinePeriod#require}. */
-  public static void requireSafeQuarantine(BlockDevice device, FileSystem fileSystem)
-      throws IOException {
-    QuarantinePeriod.require(
-        device, quarantineOf(fileSystem), quarantineCommand(fileSystem.getName()));
-  }
-
   static Duration quarantineOf(FileSystem fileSystem) {
     return Duration.ofSeconds(fileSystem.getVolumeStorage().getQuarantineSeconds());
-  }
-
-  /** Returns the command that extends the quarantine period; the caller appends the seconds. */
-  public static String quarantineCommand(String fileSystem) {
-    return "curvefs fs set " + fileSystem + " --quarantine";
   }
 
   public List<Integer> numbers() {

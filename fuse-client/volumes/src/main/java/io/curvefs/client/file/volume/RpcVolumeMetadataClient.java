@@ -63,14 +63,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
     this.meta = meta;
     this.space = meta.space();
     this.devices = devices;
-    this.inherited =
-        new InheritedReservations(
-            meta.state(),
-            // With write intents, the metaserver quarantines them.
-            keeper.intents().isEnabled()
-                ? Duration.ZERO
-                : RegisteredVolumeOpener.quarantineOf(meta.fileSystem()),
-            meta.scheduler()::bootNanos);
+    this.inherited = new InheritedReservations(meta.state());
   }
 
   @Override
@@ -263,8 +256,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   void releaseInheritedBlocks() {
     if (hasSession()) {
       inherited.releaseDue(
-          (group, session, numberMax) ->
-              release(group, session, numberMax, allBlocks(), keeper.intents().isEnabled()));
+          (group, session, numberMax) -> release(group, session, numberMax, allBlocks(), true));
     }
   }
 

@@ -124,9 +124,7 @@ public final class VolumeDefragmenter implements AutoCloseable {
   }
 
   void releaseExpired() {
-    if (intents.isEnabled() || devices.hasNoInDoubtWrites()) {
-      abandoned.values().forEach(ReservedBlockQuarantine::releaseExpired);
-    }
+    abandoned.values().forEach(ReservedBlockQuarantine::releaseExpired);
     meta.resolveInDoubtRequests();
   }
 

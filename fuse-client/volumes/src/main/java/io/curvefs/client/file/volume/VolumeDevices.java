@@ -511,12 +511,6 @@ final class VolumeDevices implements AutoCloseable {
         && !attemptsOf(number).hasEverFailed;
   }
 
-  /** Whether no timed-out write can still be executed. */
-  boolean hasNoInDoubtWrites() {
-    return replaced.stream().allMatch(BlockDevice::isSettled)
-        && open.values().stream().allMatch(volume -> volume.device.isSettled());
-  }
-
   /**
    * The volumes that were written to, each with its epoch before the first write. Not thread-safe.
    */

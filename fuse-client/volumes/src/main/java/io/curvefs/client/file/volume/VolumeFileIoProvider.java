@@ -281,9 +281,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
           .values()
           .forEach(
               pool -> {
-                if (store.intents().isEnabled() || devices.hasNoInDoubtWrites()) {
-                  pool.releaseAbandoned();
-                }
+                pool.releaseAbandoned();
                 pool.releaseSpare(false);
               });
       meta.resolveInDoubtRequests();

@@ -17,8 +17,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs the background work for a writer's {@link WriteIntents}: enables and ends them, releases
- * those of the host's earlier boots, and names held space when the volumes are full. Thread-safe.
+ * Runs the background work for a writer's {@link WriteIntents}: ends them, releases those of the
+ * host's earlier boots, and names held space when the volumes are full. Thread-safe.
  */
 final class WriteIntentKeeper implements AutoCloseable, HandoverParticipant {
   private static final Logger log = LoggerFactory.getLogger(WriteIntentKeeper.class);
@@ -77,12 +77,7 @@ final class WriteIntentKeeper implements AutoCloseable, HandoverParticipant {
   }
 
   /** Must be called after the volumes are opened, and before the first write. */
-  void start() throws ErrorCodeException {
-    if (!held.enable()) {
-      log.warn(
-          "only the quarantine protects freed blocks from late writes, until all metaservers support format version {} and no hold blocks it",
-          HeldSpaceClient.FORMAT_VERSION);
-    }
+  void start() {
     isStarted = true;
     thread.scheduleWithFixedDelay(this::runRound, 1, 1, TimeUnit.SECONDS);
   }
@@ -94,24 +89,18 @@ final class WriteIntentKeeper implements AutoCloseable, HandoverParticipant {
 
   private void runRound() {
     try {
-      if (held.isEnabled()) {
-        intents.maintain();
-      }
+      intents.maintain();
       long now = scheduler.nanoTime();
       if (now - nextCheckAt >= 0) {
         nextCheckAt = now + RETRY_NANOS;
-        if (!held.isEnabled()) {
-          meta.refreshFileSystem(); // the end of a hold starts no routing epoch
+
+        for (HostHold hold : held.releaseEarlierBoots(host)) {
+          log.info(
+              "released {} that writes from before this host's reboot could reach",
+              ByteSize.text(hold.reachableBytes()));
         }
-        if (held.enable()) {
-          for (HostHold hold : held.releaseEarlierBoots(host)) {
-            log.info(
-                "released {} that writes from before this host's reboot could reach",
-                ByteSize.text(hold.reachableBytes()));
-          }
-          nextCheckAt = now + bootCheckNanos;
-          bootCheckNanos = Math.min(2 * bootCheckNanos, BOOT_CHECK_NANOS_MAX);
-        }
+        nextCheckAt = now + bootCheckNanos;
+        bootCheckNanos = Math.min(2 * bootCheckNanos, BOOT_CHECK_NANOS_MAX);
       }
       if (now - nextReportAt >= 0 && isOutOfSpace.getAndSet(false)) {
         nextReportAt = now + RETRY_NANOS;
@@ -127,7 +116,7 @@ final class WriteIntentKeeper implements AutoCloseable, HandoverParticipant {
     }
   }
 
-  /** Ends the intents, because a successor of release 0.7 would leave them forever. */
+  /** Ends the idle intents, which the next worker does not need. */
   @Override
   public void prepare() {
     try {
@@ -141,7 +130,7 @@ final class WriteIntentKeeper implements AutoCloseable, HandoverParticipant {
   @Override
   public void close() {
     thread.shutdownNow();
-    if (!isStarted || !held.isEnabled()) {
+    if (!isStarted) {
       return;
     }
     isStarted = false;

@@ -10,8 +10,6 @@ import io.curvefs.proto.WriteIntent;
  * repeated; one that failed may still be applied.
  */
 interface WriteIntentStore {
-  /** Whether the cluster has format version 11. Can become true at any time. Never waits. */
-  boolean isEnabled();
 
   /** Stores an intent, and returns the session that sent it. */
   SessionId put(int group, WriteIntent intent) throws ErrorCodeException;

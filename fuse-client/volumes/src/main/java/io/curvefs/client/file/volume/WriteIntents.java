@@ -110,10 +110,6 @@ final class WriteIntents {
     }
   }
 
-  boolean isEnabled() {
-    return store.isEnabled();
-  }
-
   private GroupIntents of(int group) {
     return groups.computeIfAbsent(
         group,
@@ -132,9 +128,7 @@ final class WriteIntents {
   /** Reserves blocks and declares them in one log entry. */
   VolumeMetadataClient.BlockGrant reserve(
       int group, Reserve.Builder reserve, ReservationSender sender) throws ErrorCodeException {
-    if (!isEnabled()) {
-      return sender.send(reserve);
-    }
+
     try (Permit permit = new Permit(group)) {
       Intent intent = permit.create();
       VolumeMetadataClient.BlockGrant grant = sender.send(reserve.setIntent(intent.message));
@@ -152,14 +146,13 @@ final class WriteIntents {
   Permit permit(int group, BlockRange range, Supplier<List<BlockRange>> nearby)
       throws ErrorCodeException {
     Permit permit = new Permit(group);
-    if (isEnabled()) {
-      permit.intents = of(group).acquire(range, store::isCurrent);
-      if (permit.intents.isEmpty()) {
-        List<BlockRange> ranges = new ArrayList<>(nearby.get());
-        ranges.add(range);
-        SessionId session = permit.declare(ranges);
-        of(group).stored(permit.intents.get(0), session, ranges);
-      }
+
+    permit.intents = of(group).acquire(range, store::isCurrent);
+    if (permit.intents.isEmpty()) {
+      List<BlockRange> ranges = new ArrayList<>(nearby.get());
+      ranges.add(range);
+      SessionId session = permit.declare(ranges);
+      of(group).stored(permit.intents.get(0), session, ranges);
     }
     return permit;
   }
@@ -170,9 +163,7 @@ final class WriteIntents {
    */
   Permit permitOnce(int group, List<BlockRange> ranges) throws ErrorCodeException {
     Permit permit = new Permit(group);
-    if (isEnabled()) {
-      permit.declare(ranges);
-    }
+    permit.declare(ranges);
     return permit;
   }
 
@@ -267,8 +258,7 @@ final class WriteIntents {
 
   /** Whether an unanswered write of this process may reach one of these blocks. */
   boolean mayReach(List<BlockRange> ranges) {
-    return isEnabled()
-        && unanswered.stream().anyMatch(write -> ranges.stream().anyMatch(write.range::overlaps));
+    return unanswered.stream().anyMatch(write -> ranges.stream().anyMatch(write.range::overlaps));
   }
 
   /** Rejects further permits, and returns whether none is open. */
@@ -360,7 +350,7 @@ final class WriteIntents {
 
   /** Ends a group's intents that no write needs or can use. */
   void endUnused(int group) throws ErrorCodeException {
-    EndWriteIntents end = isEnabled() ? of(group).toEnd() : null;
+    EndWriteIntents end = of(group).toEnd();
     if (end != null && (isStopped || end.getSerialsCount() > 0)) {
       store.end(group, end);
       of(group).ended(end);

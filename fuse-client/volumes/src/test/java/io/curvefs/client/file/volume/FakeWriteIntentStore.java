@@ -18,11 +18,6 @@ final class FakeWriteIntentStore implements WriteIntentStore {
   volatile boolean isReachable = true;
   final AtomicInteger requests = new AtomicInteger();
 
-  @Override
-  public boolean isEnabled() {
-    return true;
-  }
-
   private void request() throws ErrorCodeException {
     if (!isReachable) {
       throw new ErrorCodeException(ErrorCode.TIMED_OUT);

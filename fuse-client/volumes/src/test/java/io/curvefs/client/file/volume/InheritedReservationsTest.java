@@ -7,23 +7,21 @@ import io.curvefs.client.state.RecordKind;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
 class InheritedReservationsTest {
-  private static final Duration QUARANTINE = Duration.ofNanos(60);
+
   private static final int GROUP = 3;
   private static final SessionId SESSION = new SessionId(9);
 
-  private long now;
   private MountState state = MountState.inMemory();
-  private InheritedReservations worker = new InheritedReservations(state, QUARANTINE, () -> now);
+  private InheritedReservations worker = new InheritedReservations(state);
 
   private void crash() {
     state = state.afterCrash();
-    worker = new InheritedReservations(state, QUARANTINE, () -> now);
+    worker = new InheritedReservations(state);
   }
 
   private void receive(long number) {
@@ -36,9 +34,8 @@ class InheritedReservationsTest {
     receive(number);
   }
 
-  /** Returns the grant numbers up to which blocks are returned at this time. */
-  private List<Long> returnedAt(long nanos) {
-    now = nanos;
+  /** Returns the grant numbers up to which blocks are returned . */
+  private List<Long> returned() {
     List<Long> numbers = new ArrayList<>();
     worker.releaseDue(
         (group, session, numberMax) -> {
@@ -52,17 +49,17 @@ class InheritedReservationsTest {
   @Test
   void the_first_worker_returns_nothing() {
     reserve(10);
-    assertThat(returnedAt(1_000)).isEmpty();
+    assertThat(returned()).isEmpty();
   }
 
   @Test
-  void frequent_restarts_do_not_postpone_the_return() {
+  void blocks_are_returned_once_after_several_restarts() {
     reserve(10);
     crash();
-    assertThat(returnedAt(59)).isEmpty();
+
     crash();
-    assertThat(returnedAt(60)).containsExactly(10L);
-    assertThat(returnedAt(61)).isEmpty();
+    assertThat(returned()).containsExactly(10L);
+    assertThat(returned()).isEmpty();
   }
 
   @Test
@@ -71,22 +68,22 @@ class InheritedReservationsTest {
     crash();
     worker.beginRequest(GROUP);
     reserve(21);
-    assertThat(returnedAt(60)).as("while a lower number may arrive").isEmpty();
+    assertThat(returned()).as("while a lower number may arrive").isEmpty();
     receive(20);
     reserve(22);
-    assertThat(returnedAt(60)).containsExactly(19L);
+    assertThat(returned()).containsExactly(19L);
   }
 
   @Test
   void a_failed_return_is_retried() {
     reserve(10);
     crash();
-    now = 60;
+
     worker.releaseDue(
         (group, session, numberMax) -> {
           throw new ErrorCodeException(ErrorCode.TIMED_OUT);
         });
-    assertThat(returnedAt(61)).containsExactly(10L);
+    assertThat(returned()).containsExactly(10L);
   }
 
   @Test
@@ -94,7 +91,6 @@ class InheritedReservationsTest {
     state.add(RecordKind.BLOCKS_TO_RETURN, GROUP, 9, 5, 30);
     state.add(RecordKind.LAST_GRANT, GROUP, 9, 8);
     crash();
-    assertThat(returnedAt(30)).containsExactly(5L);
-    assertThat(returnedAt(60)).containsExactly(8L);
+    assertThat(returned()).containsExactly(5L, 8L);
   }
 }

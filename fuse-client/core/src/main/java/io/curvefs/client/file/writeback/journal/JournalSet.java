@@ -85,18 +85,15 @@ public final class JournalSet implements AutoCloseable {
    * in turn. A small file goes to the disk that its inode number selects, and so to the same one
    * each time, because each journal that writes to a file adds a watermark to its inode.
    *
-   * @param spreads false to use later journals only if the earlier ones reject the block
    * @return null if all journals reject the block
    */
-  public @Nullable Journal choose(NewBlock first, boolean spreads) {
-    List<Journal> candidates = journals.stream().filter(journal -> journal.accepts(first)).toList();
-    if (spreads) {
-      candidates = withMostRoom(candidates);
-    }
-    if (spreads && first.id().length() == SliceBlockId.BYTES_MAX) {
+  public @Nullable Journal choose(NewBlock first) {
+    List<Journal> candidates =
+        withMostRoom(journals.stream().filter(journal -> journal.accepts(first)).toList());
+    if (first.id().length() == SliceBlockId.BYTES_MAX) {
       return leastBusy(candidates);
     }
-    long start = spreads ? first.inode().value() : 0;
+    long start = first.inode().value();
     for (int i = 0; i < journals.size(); i++) {
       Journal journal = journals.get(Math.floorMod(start + i, journals.size()));
       if (candidates.contains(journal)) {

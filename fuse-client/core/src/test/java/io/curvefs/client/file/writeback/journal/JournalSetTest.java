@@ -36,7 +36,7 @@ class JournalSetTest extends JournalFixture {
     journals.close();
   }
 
-  private Journal choose(long inode, int bytes, boolean spreads) {
+  private Journal choose(long inode, int bytes) {
     SliceBlockId id = new SliceBlockId(1, 0, bytes);
     return journals.choose(
         new NewBlock(
@@ -49,16 +49,15 @@ class JournalSetTest extends JournalFixture {
             -1,
             -1,
             BlockPlacement.AT_OFFSET,
-            -1),
-        spreads);
+            -1));
   }
 
   @Test
   void eight_shards_take_eight_disks_and_a_small_file_returns_to_its_own() {
     List<Journal> chosen = new ArrayList<>();
     for (int shard = 1; shard <= 8; shard++) {
-      chosen.add(choose(8L * shard, LARGE, true));
-      assertThat(choose(3, 100, true)).isSameAs(all.get(3));
+      chosen.add(choose(8L * shard, LARGE));
+      assertThat(choose(3, 100)).isSameAs(all.get(3));
     }
     assertThat(chosen).containsExactlyElementsOf(all);
   }
@@ -66,10 +65,9 @@ class JournalSetTest extends JournalFixture {
   @Test
   void files_avoid_a_lost_disk() {
     all.get(0).setLost(true);
-    assertThat(LongStream.rangeClosed(1, 8).mapToObj(inode -> choose(inode, LARGE, true)))
+    assertThat(LongStream.rangeClosed(1, 8).mapToObj(inode -> choose(inode, LARGE)))
         .hasSameElementsAs(all.subList(1, 8));
-    assertThat(choose(8, 100, true)).isSameAs(all.get(1));
-    assertThat(choose(5, LARGE, false)).as("before format version 10").isSameAs(all.get(1));
+    assertThat(choose(8, 100)).isSameAs(all.get(1));
   }
 
   @Test
@@ -82,12 +80,12 @@ class JournalSetTest extends JournalFixture {
     journals.close();
     journals = new JournalSet(List.of(open(roomy, Journal.FOLLOW_DISK), avoided), false);
     for (int inode = 1; inode <= 2; inode++) {
-      assertThat(choose(inode, LARGE, true)).isNotNull().isNotSameAs(avoided);
-      assertThat(choose(inode, 100, true)).isNotNull().isNotSameAs(avoided);
+      assertThat(choose(inode, LARGE)).isNotNull().isNotSameAs(avoided);
+      assertThat(choose(inode, 100)).isNotNull().isNotSameAs(avoided);
     }
 
     full.setAvailableBytes(1L << 40);
-    while (choose(1, LARGE, true) != avoided) {
+    while (choose(1, LARGE) != avoided) {
       Thread.onSpinWait(); // its own thread measures the disk
     }
   }
@@ -103,7 +101,7 @@ class JournalSetTest extends JournalFixture {
     }
     journals = new JournalSet(all, false);
 
-    assertThat(List.of(choose(1, LARGE, true), choose(2, LARGE, true))).isEqualTo(all);
+    assertThat(List.of(choose(1, LARGE), choose(2, LARGE))).isEqualTo(all);
   }
 
   @Test
@@ -111,7 +109,7 @@ class JournalSetTest extends JournalFixture {
     disks.get(2).hang(true);
     assertThat(put(all.get(2), 1, new byte[LARGE])).isNotNull();
 
-    assertThat(choose(2, LARGE, true)).isNull();
+    assertThat(choose(2, LARGE)).isNull();
     assertThat(put(all.get(3), 2, new byte[LARGE])).isNull();
     assertThat(all.get(3).isHalfFull()).isTrue();
     assertThat(journals.usage().storedBytesMax()).isEqualTo(6 << 20);
