@@ -86,7 +86,6 @@ public record BucketOwnership(ObjectStore store, String fsUuid, String cluster) 
 
   public void writeHeartbeat() throws ObjectStoreException {
     Map<String, Instant> objects = list();
-
     NavigableMap<Long, Instant> own = new TreeMap<>();
     objects.forEach(
         (name, modified) -> {
@@ -101,7 +100,6 @@ public record BucketOwnership(ObjectStore store, String fsUuid, String cluster) 
       return;
     }
     long written = current.getValue().getEpochSecond();
-
     if (written - current.getKey() >= KEY_SECONDS || !tryPut(numbered(current.getKey()))) {
 
       put(numbered(Math.max(written, current.getKey() + 1)));

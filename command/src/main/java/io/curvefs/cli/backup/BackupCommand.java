@@ -60,7 +60,6 @@ public final class BackupCommand extends MetaServerRequestCommand {
   public Integer call() throws IOException {
     try (AtomicFileReplacement whole = new AtomicFileReplacement(file)) {
       BackupSummary saved;
-
       try (AdminClient client = connect()) {
         saved = backUp(client, fileSystemsInBuckets(client), whole);
       }

@@ -69,7 +69,6 @@ final class BalancePlanCommand extends BalanceCommand.BalanceViewCommand {
       lines.add(servers(reply.getServersList()).toString());
       lines.add(gains(reply).toString());
     }
-
     lines.addAll(reply.getObstaclesList());
     lines.addAll(reply.getWarningsList());
     lines.add(new BalanceSummary(reply).text());

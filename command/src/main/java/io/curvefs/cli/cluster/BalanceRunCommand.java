@@ -79,7 +79,6 @@ final class BalanceRunCommand extends MetaServerRequestCommand {
     BalanceReply reply =
         BalanceCommand.send(
             client, BalanceRequest.newBuilder().setKind(kind).setMaySplit(!noSplit));
-
     reply.getDeviationsList().forEach(this::note);
     reply.getObstaclesList().forEach(this::note);
     return reply;

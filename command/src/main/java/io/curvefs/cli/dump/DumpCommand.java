@@ -167,7 +167,6 @@ public final class DumpCommand extends FileSystemArgumentCommand {
     DumpInlineBlocks.upload(
         rows, new UncachedMetadataReader(new SessionlessFileSystemReader(client, name)));
     NamespaceRows tree = rows.resolveTransactions();
-
     DumpWriter writer = new DumpWriter(out, header);
     UnuploadedFiles unuploaded = new UnuploadedFiles();
     CheckedDump.EntryConsumer lines =

@@ -256,7 +256,6 @@ final class GroupView {
         }
       }
     }
-
     return reply.setLast(room > 0).build();
   }
 

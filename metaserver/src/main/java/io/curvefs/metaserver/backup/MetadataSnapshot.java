@@ -162,7 +162,6 @@ public final class MetadataSnapshot implements AutoCloseable {
   public static MetadataSnapshot take(Source source, BackupHold.Purpose purpose)
       throws IOException {
     Routing routing = source.routing.read(RPC_TIMEOUT);
-
     for (int attempt = 1; ; attempt++) {
       awaitLeaders(source, routing);
       BackupHold.Builder hold = BackupHold.newBuilder().setPurpose(purpose);
@@ -228,7 +227,6 @@ public final class MetadataSnapshot implements AutoCloseable {
     long begun = scheduler.nanoTime();
     pauseGroups(List.of(0));
     Routing routing = source.routing.read(RPC_TIMEOUT); // no new group can be created from here on
-
     header =
         header.toBuilder()
             .setClusterUuid(routing.getClusterUuid())

@@ -320,7 +320,6 @@ public final class CoordinatorService {
     ServerJoinLeaveHandler.requireMember(tables, heartbeat.getServer());
     FormatRaiser.requireSupportedBy(heartbeat.getServer(), tables);
     leaderTerm.reports().add(heartbeat);
-
     holds.expire(leaderTerm, tables);
     CompletableFuture<?> listed =
         CompletableFuture.allOf(

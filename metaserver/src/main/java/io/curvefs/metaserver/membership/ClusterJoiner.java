@@ -85,7 +85,6 @@ public record ClusterJoiner(
         requireSame(other, reply.get());
         requireSupported(reply.get().getServer());
         compareTags(other, reply.get());
-
         if (!reply.get().getClusterUuid().isEmpty()) {
           isFormed = true;
           adoptRaftNames(reply.get());

@@ -53,7 +53,6 @@ public final class ClusterMap implements PartitionPlacement {
 
   void update(CoordinateReply reply) {
     fileSystems = byId(reply.getFileSystemTableList().stream());
-
     journals = HeldJournals.of(reply);
     latest = reply;
   }

@@ -234,7 +234,6 @@ public final class LeadershipTransfer {
     if (hello.getShuttingDown()) {
       return wrongState(name + " is shutting down");
     }
-
     for (GroupLoad replica : hello.getReplicasList()) {
       if (replica.getGroup() == group.id().value()) {
         long lacks = group.position().lastIndex() - replica.getLastIndex();

@@ -25,7 +25,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class DataDirectoryRestorerTest {
-
   @Test
   void all_servers_are_known_before_they_have_started(@TempDir Path root) throws Exception {
     BackupHeader header = BackupHeader.newBuilder().setClusterUuid("u").addGroups(0).build();

@@ -195,7 +195,6 @@ public final class DumpTreeImporter {
   }
 
   private static void enablePendingMarks(MetaClient meta) throws IOException {
-
     meta.pendingWrites().hold(() -> HeldJournal.newBuilder().setAcceptsWrites(true).build());
     if (!meta.pendingWrites().isEnabled()) {
       throw new IOException(
@@ -456,7 +455,6 @@ public final class DumpTreeImporter {
             .setType(FileType.DIRECTORY)
             .setUid(inode.getUid())
             .setGid(inode.getGid());
-
     if (inode.getExtras().hasSnapshot()) {
       create.setSnapshot(DumpedInodeEntry.snapshotMark(inode));
     }
@@ -470,7 +468,6 @@ public final class DumpTreeImporter {
       new QuotaClient(meta).set(id, extras.getQuota());
     }
     if (extras.hasWriteback()) {
-
       clientFor(directory)
           .setAttributes(
               SetAttributes.newBuilder()

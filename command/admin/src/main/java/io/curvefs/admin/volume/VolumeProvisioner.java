@@ -268,7 +268,6 @@ public final class VolumeProvisioner {
       }
       devices.requireUnused(all(client), leftovers);
       int quarantine = fileSystem.getVolumeStorage().getQuarantineSeconds();
-
       if (quarantine < quarantineSeconds(wanted)) {
         System.err.printf(
             "curvefs: the quarantine of '%s' is only %d s: if the new storage can be"
@@ -350,7 +349,6 @@ public final class VolumeProvisioner {
     Volume volume = chosen(fileSystem, which).get(0);
     try (BlockDevice device = BlockDeviceFactory.open(uri, DeviceOptions.DEFAULT)) {
       VolumeHeaderOperations.check(device, identity(fileSystem, volume));
-
       put(client, name, List.of(volume.toBuilder().setUri(uri).build()));
       return "volume %d of '%s' is at %s; mounts switch to it when the old address fails"
           .formatted(volume.getNumber(), name, device.name());

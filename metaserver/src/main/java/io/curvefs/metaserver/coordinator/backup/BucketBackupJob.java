@@ -268,7 +268,6 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
       throws ErrorCodeException {
     FileSystem fileSystem = tables.requireFileSystem(request.getFileSystem());
     BucketBackupChanges.requireEligible(fileSystem);
-
     Attempt attempt = attemptsOf(fileSystem).findOrRequest(request);
     if (!attempt.error.isEmpty()) {
       throw new ErrorCodeException(

@@ -68,7 +68,6 @@ public record HoldService(Coordinator coordinator) {
               || change.getLimitSeconds() < 0) {
             throw new ErrorCodeException(ErrorCode.BAD_REQUEST);
           }
-
           CoordinatorChange.Builder entry =
               CoordinatorChange.newBuilder()
                   .setChangeHolds(change.toBuilder().setRecordsManual(change.hasPublished()));

@@ -71,7 +71,6 @@ public record CacheClusterRequestHandler(Coordinator coordinator) {
                     + CLUSTERS_MAX
                     + " memcached clusters is reached: remove one first with 'curvefs cachecluster remove'");
           }
-
           return coordinator.change(
               reign,
               CoordinatorChange.newBuilder().setPutCacheCluster(put),

@@ -64,9 +64,7 @@ public record ImportSourceRequestHandler(Coordinator coordinator) {
                 ErrorCode.EOPNOTSUPP,
                 "cannot import into '" + name + "': " + ImportSources.NOT_ON_VOLUMES);
           }
-
           requireOutsideFileSystems(tables, given);
-
           ImportSource.Builder source = given.toBuilder().setNonce(newNonce());
           if (!request.getRestores()) {
             source.setId(ImportSources.idIn(fileSystem, given)).clearFormerLocations();
@@ -196,7 +194,6 @@ public record ImportSourceRequestHandler(Coordinator coordinator) {
               RemoveSource.newBuilder()
                   .setFileSystem(tables.requireFileSystem(name).getId())
                   .setSource(request.getSource());
-
           return coordinator.change(
               leaderTerm,
               CoordinatorChange.newBuilder().setRemoveSource(remove),

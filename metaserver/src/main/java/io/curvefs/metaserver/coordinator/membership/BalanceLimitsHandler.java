@@ -71,7 +71,6 @@ public record BalanceLimitsHandler(Coordinator coordinator) {
           if (wanted.getFormatHold() != 0) {
             FormatHold.requireValid(wanted.getFormatHold(), tables.cluster().getFormatVersion());
           }
-
           CoordinatorChange.Builder set = CoordinatorChange.newBuilder().setSetLimits(wanted);
           return coordinator.propose(reign, set, outcome -> reply(coordinator.tables()));
         });

@@ -103,7 +103,6 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
       return;
     }
     JobStepRunner.attempt("removing drained servers", () -> leaving.removeDrained(reign, tables));
-
     reign.reports().forgetRemoved(tables);
     for (RebalanceStep step : nextSteps(reign, tables)) {
       begin(reign, tables, step);
@@ -178,7 +177,6 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
         .map(copy -> new RaftGroupId(copy.getGroup()))
         .filter(group -> !urgent.contains(group))
         .forEach(frozenGroups::add);
-
     return picture.with(frozenGroups);
   }
 
@@ -334,7 +332,6 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
     if (from.equals(to)) {
       return CompletableFuture.completedFuture(report(reign, request));
     }
-
     reign.balance().forgetFinishedTransfer(id, to);
     // set if the request is a retry
     CompletableFuture<?> outcome = reign.balance().pendingTransfer(id, to);

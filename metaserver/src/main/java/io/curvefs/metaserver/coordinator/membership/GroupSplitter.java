@@ -86,7 +86,6 @@ public final class GroupSplitter extends PeriodicCoordinatorJob {
     if (inTables != null) {
       return inTables;
     }
-
     // The children would forget the difference, and a copy of a wrong replica could then outvote.
     if (term.reports().replicasDiffer(group, tables.membersOf(group))) {
       return "the replicas of group %d differ: 'curvefs cluster check' says what to do"

@@ -123,7 +123,6 @@ public final class ServerDrainer {
 
   private CompletableFuture<CoordinateReply> begin(
       LeaderTerm leaderTerm, CoordinatorTables tables, int id) {
-
     ClusterPlacementState picture = leaderTerm.reports().picture(tables, List.of());
     BalanceThresholds limits = BalanceStepExecutor.limits(tables);
     String problem = placementProblem(picture, limits, id);

@@ -61,7 +61,6 @@ public record SessionRequestHandler(
       // with this code, running mounts fail instead of waiting
       throw new ErrorCodeException(ErrorCode.NO_SUCH_FILE_SYSTEM, parked.explain(name));
     }
-
     OpenSession.Builder open =
         OpenSession.newBuilder()
             .setSession(
@@ -86,9 +85,7 @@ public record SessionRequestHandler(
               }
               leaderTerm.leases().recordStatus(id, status.build());
             }
-
             case NOT_FOUND -> throw coordinator.tables().noSuchFileSystem(name);
-
             default ->
                 throw new ErrorCodeException(
                     ErrorCode.WRONG_STATE,
@@ -110,7 +107,6 @@ public record SessionRequestHandler(
 
   public CompletableFuture<CoordinateReply> heartbeat(
       LeaderTerm leaderTerm, HeartbeatRequest heartbeat, CallerIdentity caller) {
-
     // also before the read barrier, which can be slow or fail on an overloaded server
     int session = heartbeat.getSession();
     if (session > 0) {

@@ -49,7 +49,6 @@ public final class WriteBackEnabler {
         session == null || session.getReadOnly()
             ? null
             : tables.fileSystem(session.getFileSystem());
-
     if (fileSystem == null
         || fileSystem.getWriteBack() == WriteBack.ENABLED
         || !running.add(fileSystem.getId())) {

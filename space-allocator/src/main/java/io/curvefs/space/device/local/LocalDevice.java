@@ -99,7 +99,6 @@ public final class LocalDevice implements BlockDevice {
     this.directDescriptor = cached ? LocalDeviceKind.openDirect(descriptor) : descriptor;
     this.reads = new AioReader(directDescriptor, ioPool);
     this.discards = options.discards() && mapping.mayDiscard();
-
     this.resendNanos = mapping.resendNanos();
   }
 

@@ -60,7 +60,6 @@ final class JournalPlacement implements FileJournal {
 
   @Override
   public JournalPosition append(PendingBlock block, List<ByteBuffer> content) {
-
     block.setRestoredMillis(store.meta().fileSystem().getRestoredMillis());
     NewBlock record =
         new NewBlock(
@@ -75,7 +74,6 @@ final class JournalPlacement implements FileJournal {
             block.placement(),
             block.restoredMillis());
     if (!isPlaced) {
-
       Journal chosen = uploads.journals().choose(record);
       if (chosen == null) {
         return bypass();

@@ -35,7 +35,6 @@ public record ChooseWritebackJob(TreeServices mount, WritebackMode mode, boolean
       throw new ErrorCodeException(
           ErrorCode.EOPNOTSUPP, "write-back needs a file system in a bucket, not on volumes");
     }
-
     // Undoing an enable leaves no setting, so a later enable of an ancestor applies here too.
     InodeExtras.Builder setting = InodeExtras.newBuilder();
     if (enabled || isInherited(directory)) {

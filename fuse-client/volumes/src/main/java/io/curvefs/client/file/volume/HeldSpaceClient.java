@@ -98,7 +98,6 @@ public final class HeldSpaceClient implements WriteIntentStore {
 
   private Map<Integer, List<WriterHold>> holds(String machine) throws ErrorCodeException {
     Map<Integer, List<WriterHold>> byGroup = new TreeMap<>();
-
     for (RaftGroupId group : meta.groups()) {
       ReadRequest.Builder request =
           ReadRequest.newBuilder().setGetHeldSpace(GetHeldSpace.newBuilder().setMachine(machine));

@@ -112,9 +112,7 @@ final class InheritedReservations {
 
   /** Returns the inherited blocks. After a failure, the next call tries again. */
   void releaseDue(ReservationReleaser releaser) {
-
     for (StateRecord blocks : List.copyOf(toReturn)) {
-
       try {
         releaser.release(
             (int) blocks.get(GROUP), new SessionId((int) blocks.get(SESSION)), blocks.get(NUMBER));

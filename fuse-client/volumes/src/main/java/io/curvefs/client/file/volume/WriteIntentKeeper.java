@@ -93,7 +93,6 @@ final class WriteIntentKeeper implements AutoCloseable, HandoverParticipant {
       long now = scheduler.nanoTime();
       if (now - nextCheckAt >= 0) {
         nextCheckAt = now + RETRY_NANOS;
-
         for (HostHold hold : held.releaseEarlierBoots(host)) {
           log.info(
               "released {} that writes from before this host's reboot could reach",

@@ -128,7 +128,6 @@ final class WriteIntents {
   /** Reserves blocks and declares them in one log entry. */
   VolumeMetadataClient.BlockGrant reserve(
       int group, Reserve.Builder reserve, ReservationSender sender) throws ErrorCodeException {
-
     try (Permit permit = new Permit(group)) {
       Intent intent = permit.create();
       VolumeMetadataClient.BlockGrant grant = sender.send(reserve.setIntent(intent.message));
@@ -146,7 +145,6 @@ final class WriteIntents {
   Permit permit(int group, BlockRange range, Supplier<List<BlockRange>> nearby)
       throws ErrorCodeException {
     Permit permit = new Permit(group);
-
     permit.intents = of(group).acquire(range, store::isCurrent);
     if (permit.intents.isEmpty()) {
       List<BlockRange> ranges = new ArrayList<>(nearby.get());

@@ -12,7 +12,6 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 
 class InheritedReservationsTest {
-
   private static final int GROUP = 3;
   private static final SessionId SESSION = new SessionId(9);
 
