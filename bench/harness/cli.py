@@ -16,7 +16,6 @@ import time
 from pathlib import Path
 from types import ModuleType
 
-from harness import legacy
 from harness.fixture import Fixture
 from harness.host import HOME, OUTPUT, BenchError, Host, progress, require
 from harness.options import Parser
@@ -31,16 +30,16 @@ def suites() -> dict[str, ModuleType]:
     return {name.replace("_", "-"): importlib.import_module(f"suites.{name}") for name in names}
 
 
-def parse(command: str, name: str, suite: ModuleType | None, words: list[str]) -> argparse.Namespace:
+def parse(name: str, suite: ModuleType | None, words: list[str]) -> argparse.Namespace:
     parser = Parser(f"bench/run {name}", "%(prog)s [OPTION...]", fromfile_prefix_chars="@")
     parser.shared()
     parser.set_defaults(suite=name, out=OUTPUT / name)
     if suite:
         parser.description, parser.formatter_class = suite.__doc__, argparse.RawDescriptionHelpFormatter
         suite.add_options(parser)
-    options = legacy.parse(command, parser, words)
+    options = parser.parse_args(words)
     if suite and options.smoke:
-        options = legacy.parse(command, parser, ["--rounds=1", "--drop=files", *suite.SMOKE.split(), *words])
+        options = parser.parse_args(["--rounds=1", "--drop=files", *suite.SMOKE.split(), *words])
     peers = [peer[0] for peer in options.peer]
     names = peers + ["CurveFS"] * (not options.peers_only) + ["baseline"] * bool(options.baseline)
     if not names or len(set(names)) < len(names):
@@ -72,7 +71,7 @@ def serve_store(bench: Fixture) -> None:
     signal.pause()
 
 
-def run(command: str, options: argparse.Namespace, suite: ModuleType | None) -> None:
+def run(options: argparse.Namespace, suite: ModuleType | None) -> None:
     saved, begun = Path(f"{options.out}.json"), time.monotonic()
     saved.parent.mkdir(parents=True, exist_ok=True)
     earlier = json.loads(saved.read_text()) if options.append and saved.exists() else {}
@@ -80,7 +79,7 @@ def run(command: str, options: argparse.Namespace, suite: ModuleType | None) -> 
     def save(results: Json) -> None:
         results["seconds"] = time.monotonic() - begun
         partial = saved.with_suffix(".partial")
-        partial.write_text(json.dumps(legacy.document(command, results, earlier), indent=1, default=str) + "\n")
+        partial.write_text(json.dumps(results, indent=1, default=str) + "\n")
         partial.replace(saved)
         Report(results).write(options.out)
 
@@ -88,7 +87,7 @@ def run(command: str, options: argparse.Namespace, suite: ModuleType | None) -> 
         signal.signal(number, interrupt)
     with Host(options.data.resolve(), options.keep, options.port, options.timeout) as host:
         bench = Fixture(options, host, save)
-        bench.results |= {"command": shlex.join([f"bench/{command}", *sys.argv[1:]]), "runs": earlier.get("runs", [])}
+        bench.results |= {"command": shlex.join(["bench/run", *sys.argv[1:]]), "runs": earlier.get("runs", [])}
         try:
             (suite.run if suite else serve_store)(bench)
         finally:
@@ -99,7 +98,7 @@ def run(command: str, options: argparse.Namespace, suite: ModuleType | None) -> 
 
 
 def report(file: str, *labels: str) -> None:
-    results = legacy.results(json.loads(Path(file).read_text()))
+    results = json.loads(Path(file).read_text())
     chosen = []
     for name, _, label in (text.partition("=") for text in labels):
         require(runs := select(results["runs"], system=name), f"{file} has no system named {name}")
@@ -108,11 +107,11 @@ def report(file: str, *labels: str) -> None:
 
 
 def main() -> None:
-    command, known = Path(sys.argv[0]).name, suites()
-    name, *words = [*legacy.COMMANDS.get(command, "").split(), *sys.argv[1:]] or [""]
+    known = suites()
+    name, *words = sys.argv[1:] or [""]
     try:
         if name in known or name == "store":
-            run(command, parse(command, name, known.get(name), words), known.get(name))
+            run(parse(name, known.get(name), words), known.get(name))
         elif name == "report" and words and not words[0].startswith("-"):
             report(*words)
         else:
@@ -121,4 +120,4 @@ def main() -> None:
             print(__doc__, "Suites:", *lines, sep="\n", file=sys.stdout if asked else sys.stderr)
             sys.exit(0 if asked else 2)
     except (BenchError, OSError, subprocess.CalledProcessError, json.JSONDecodeError) as error:
-        sys.exit(f"bench/{command}: {error}")
+        sys.exit(f"bench/run: {error}")

@@ -99,7 +99,7 @@ class Cluster(System):
         self.data_groups = data_groups
         addresses = {n + 1: f"127.0.0.1:{self.host.ports(2)}" for n in range(metaservers)}
         self.address = self.env["CURVEFS_META"] = ",".join(addresses.values())
-        shared = ["--peers", ",".join(f"{n}={at}" for n, at in addresses.items()), *([] if auth else ["--open"])]
+        shared = ["--peers", ",".join(f"{n}={at}" for n, at in addresses.items()), *([] if auth else ["--no-auth"])]
         shared += "--groups", str(data_groups)
         for n, address in addresses.items():
             self.commands.append(["--id", n, "--listen", address, "--data-dir", self.directory / str(n), *shared])

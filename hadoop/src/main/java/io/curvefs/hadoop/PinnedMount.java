@@ -112,7 +112,7 @@ final class PinnedMount implements Closeable {
       throw new IOException(
           "the mount does not report its directory ("
               + e.getReason()
-              + "): if it is older than CurveFS 0.8, run 'curvefs upgrade'",
+              + "): if it is older than CurveFS 0.9, unmount it and mount it again",
           e);
     }
   }

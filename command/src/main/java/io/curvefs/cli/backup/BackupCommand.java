@@ -129,7 +129,7 @@ public final class BackupCommand extends MetaServerRequestCommand {
       described.put("rows", saved.rows);
       described.put("cluster", cluster);
       described.put("time", TimeFormat.instant(saved.header.getTime()).toString());
-      described.put("held_millis", saved.heldMillis);
+      described.put("held_seconds", saved.heldMillis / 1e3);
       described.put("objects_protected", true);
       JsonOutput.print(described);
     } else if (TerminalDetector.isStdoutTerminal()) {

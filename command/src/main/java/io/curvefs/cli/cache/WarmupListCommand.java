@@ -1,5 +1,6 @@
 package io.curvefs.cli.cache;
 
+import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.client.control.MountControlClient;
 import io.curvefs.client.control.WarmupControlClient;
@@ -38,7 +39,10 @@ final class WarmupListCommand implements Callable<Integer> {
         .forEach((mount, jobs) -> all.put(FileNameCodec.of(mount.mount().root()), jobs));
     int exit = all.size() == mounts.size() ? 0 : 1;
     if (json) {
-      JsonOutput.print(all);
+      JsonObject described = new JsonObject();
+      all.forEach(
+          (mount, jobs) -> described.put(mount, jobs.stream().map(WarmupJobJson::of).toList()));
+      JsonOutput.print(described);
       return exit;
     }
     all.forEach(

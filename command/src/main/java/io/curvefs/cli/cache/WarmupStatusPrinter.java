@@ -267,7 +267,7 @@ record WarmupStatusPrinter(WarmupControlClient mount, WarmupJobStatus job) {
   JsonObject json() throws IOException {
     return new JsonObject()
         .with("mount", FileNameCodec.of(mount.mount().root()))
-        .with("job", job)
+        .with("job", WarmupJobJson.of(job))
         .with("failed", names(mount::failed))
         .with("skipped", names(mount::skipped));
   }

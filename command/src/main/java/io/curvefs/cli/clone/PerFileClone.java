@@ -24,14 +24,12 @@ import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.nio.file.SimpleFileVisitor;
 import java.nio.file.attribute.BasicFileAttributes;
-import java.util.Map;
 
 /**
- * Clones through system calls, one file at a time, where the mount cannot run the job in batches:
- * it or a metaserver runs an earlier version, or it cannot see the caller's groups.
+ * Clones through system calls, one file at a time, where the mount cannot run the job in batches,
+ * because it cannot see the caller's groups.
  */
 public final class PerFileClone {
-  private static final String COPY_OPERATION = "operation=COPY_FILE_RANGE";
 
   private final Path source;
   private final Path destination;
@@ -81,23 +79,12 @@ public final class PerFileClone {
       }
     }
 
-    Map<String, Double> statistics;
     long staged;
     try {
       MountControlClient mount = MountControlClient.containing(original);
-      statistics = mount.statistics();
       staged = mount.backlog().map(MountControlClient.BacklogStatus::files).orElse(0L);
     } catch (IOException e) {
-      System.err.println(
-          "curvefs: cannot query the mount's root from here: if the mount runs an older"
-              + " version, the data is copied");
-      return;
-    }
-    if (statistics.keySet().stream().noneMatch(key -> key.contains(COPY_OPERATION))) {
-      throw new IOException(
-          "the mount at "
-              + FileNameCodec.of(entry.point())
-              + " runs an older version and would copy the data: remount it with this version");
+      return; // the mount's root cannot be queried from here
     }
     if (staged > 0) {
       System.err.printf(

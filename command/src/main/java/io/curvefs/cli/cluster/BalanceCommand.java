@@ -295,7 +295,7 @@ public final class BalanceCommand {
 
     private static JsonObject toJson(BalanceStep step) {
       return BalanceCommand.toJson(step)
-          .with("millis", step.getMillis())
+          .with("seconds", step.getMillis() / 1e3)
           .with("done", step.getProblem().isEmpty())
           .withIf(!step.getProblem().isEmpty(), "problem", step.getProblem());
     }

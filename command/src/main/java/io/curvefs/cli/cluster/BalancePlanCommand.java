@@ -164,7 +164,7 @@ final class BalancePlanCommand extends BalanceCommand.BalanceViewCommand {
   private static JsonObject toJson(ServerBalance server) {
     return BalanceCommand.BalanceStatusCommand.toJson(server)
         .with("leads_planned", server.getLeadersPlanned())
-        .with("operations_per_second_planned", server.getOperationsPlanned())
+        .with("planned_operations_per_second", server.getOperationsPlanned())
         .with("planned_inodes", plannedInodes(server))
         .with("planned_led_inodes", server.getLedInodesPlanned());
   }

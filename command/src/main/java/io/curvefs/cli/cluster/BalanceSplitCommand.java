@@ -19,7 +19,8 @@ import picocli.CommandLine.Parameters;
     description = {
       "Split a Raft group into two, each with about half of its inodes, while clients keep"
           + " working.",
-      "The new groups get new IDs and start on the same servers. A split cannot be undone." + " 'run' chooses the splits that"
+      "The new groups get new IDs and start on the same servers. A split cannot be undone."
+          + " 'run' chooses the splits that"
           + " an even load needs."
     })
 final class BalanceSplitCommand extends MetaServerRequestCommand {

@@ -40,10 +40,8 @@ import picocli.CommandLine.Option;
  */
 @Command(
     name = "enable-auth",
-    aliases = "close",
     description = {
-      "Enable token authentication and TLS on a running cluster. 'close' is an older"
-          + " name of this command.",
+      "Enable token authentication and TLS on a running cluster.",
       "All metaservers must be up. Each running mount obtains a token for its file"
           + " system and stores it on its host; the current user gets an admin token. If"
           + " interrupted, run the command again."

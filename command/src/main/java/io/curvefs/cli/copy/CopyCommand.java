@@ -1,6 +1,5 @@
 package io.curvefs.cli.copy;
 
-import com.google.protobuf.ByteString;
 import io.curvefs.cli.support.JobOptions;
 import io.curvefs.cli.tree.JobReport;
 import io.curvefs.cli.tree.ProcessStatus;
@@ -169,9 +168,6 @@ public final class CopyCommand implements Callable<Integer> {
       TreeStatus last = report.await(job);
       Throwable failure = sender.failure();
       entries.notes().forEach(report::warn);
-      if (entries instanceof TarSource && !trustTimes) {
-        report.warnIfNotCompared();
-      }
       if (!last.hasFailure()) {
         warnOfAccess(report, sender, before, isNew);
         report.warnIfInherited(acls);
@@ -196,9 +192,7 @@ public final class CopyCommand implements Callable<Integer> {
 
   private void warnOfAccess(CopyReport report, CopySender sender, Inode before, boolean isNew) {
     Inode root = sender.root();
-    ByteString defaultAcl = before.getExtras().getDefaultAcl();
-    boolean isFromSource = root != null && root.getExtras().getDefaultAcl().equals(defaultAcl);
-    report.warnOfAcls(sender.hasSentXattrs(), exactAcls && !defaultAcl.isEmpty() && !isFromSource);
+    report.warnOfLostAcls();
     if (root != null && !isNew) {
       report.warnIfWider(root, before);
     }

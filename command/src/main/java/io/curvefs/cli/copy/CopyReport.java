@@ -62,27 +62,8 @@ final class CopyReport extends JobReport {
     System.err.println("curvefs: interrupted: run the same command again to resume");
   }
 
-  void warnIfNotCompared() {
-    if (count(CopyJob.UNCHANGED) > 0 && !counts.containsKey(CopyJob.COMPARED)) {
-      warn(
-          "warning: the mount runs an older version, which compares only sizes and times:"
-              + " if the archive has changed, copy it with --overwrite");
-    }
-  }
-
-  /**
-   * Explains ACLs that differ from the source's, or from what the destination would give.
-   *
-   * @param overridesDefaultAcl whether the destination has a default ACL that is not to apply
-   */
-  void warnOfAcls(boolean hasSentXattrs, boolean overridesDefaultAcl) {
-    if (!counts.containsKey(CopyJob.ACLS_LOST)) {
-      if (hasSentXattrs || overridesDefaultAcl) {
-        warn(
-            "warning: the mount runs an older version, which drops ACLs and extended attributes"
-                + " and applies the destination's default ACL: run 'curvefs upgrade' on it and copy again");
-      }
-    } else if (count(CopyJob.ACLS_LOST) > 0) {
+  void warnOfLostAcls() {
+    if (count(CopyJob.ACLS_LOST) > 0) {
       warn(
           "warning: the mount has the option noacl: %d entries lost their ACLs and the access that these gave"
               .formatted(count(CopyJob.ACLS_LOST)));

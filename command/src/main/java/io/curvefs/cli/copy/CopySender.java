@@ -24,7 +24,6 @@ final class CopySender implements Runnable {
   private final CopyStreamWriter out;
   private final byte[] buffer = new byte[CopyStreamWriter.SEGMENT_BYTES_MAX];
   private volatile @Nullable Throwable failure;
-  private volatile boolean hasSentXattrs;
   private volatile @Nullable Inode root;
 
   /** Takes ownership of the source. */
@@ -77,11 +76,6 @@ final class CopySender implements Runnable {
     }
   }
 
-  /** Whether any entry had ACLs or extended attributes. */
-  boolean hasSentXattrs() {
-    return hasSentXattrs;
-  }
-
   /** Returns the source's top directory, which an archive need not list. */
   @Nullable Inode root() {
     return root;
@@ -99,9 +93,6 @@ final class CopySender implements Runnable {
     Inode inode = CopyPermissions.withoutAcls(entry.getInode());
     if (!acls.inherits()) {
       inode = inode.toBuilder().setExtras(entry.getInode().getExtras()).build();
-    }
-    if (CopyPermissions.hasAcls(inode) || entry.getXattrsCount() > 0) {
-      hasSentXattrs = true;
     }
     out.entry(entry.toBuilder().setInode(inode).clearOmitted().build());
   }

@@ -109,7 +109,7 @@ public final class DoctorCommand implements Callable<Integer> {
     try {
       return LostCheckpointSearch.resumeCommands(path).stream().map(Rules::lostFiles).toList();
     } catch (IOException e) {
-      return List.of(); // the mount is older or has ended, and the rest of the report still holds
+      return List.of(); // the mount has ended, and the rest of the report still holds
     }
   }
 

@@ -30,7 +30,6 @@ import io.curvefs.proto.Routing;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import io.curvefs.runtime.rpc.HostPort;
-import io.curvefs.slice.ImportSources;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -208,10 +207,9 @@ public final class ImportCommand extends MetaServerRequestCommand {
                 .setSource(source);
         tree.getSourceBuilder().getStoreBuilder().clearAccessKey().clearSecretKey();
         try (TreeJobHandle job =
-            start(
+            TreeJobHandle.start(
                 dryRun ? target.existing() : target.path(),
-                tree.build(),
-                !ImportSources.beforeMoves(latest.getFileSystem(), source).isEmpty())) {
+                TreeRequest.newBuilder().setThreads(threads).setImportObjects(tree).build())) {
           ImportSender.start(listing, job);
           TreeStatus last = report.await(job);
           return finish(last, report, listing.exampleIfNoFileIncluded(), listing.failure());
@@ -309,23 +307,6 @@ public final class ImportCommand extends MetaServerRequestCommand {
       tree.addMountPoints(FileNameCodec.byteString(point));
     }
     return tree;
-  }
-
-  /** An older mount would not recognize the files of a moved source, and replace them. */
-  private TreeJobHandle start(Path directory, ImportTree tree, boolean hasMoved)
-      throws IOException {
-    TreeRequest.Builder request = TreeRequest.newBuilder().setThreads(threads);
-    if (!hasMoved) {
-      return TreeJobHandle.start(directory, request.setImportObjects(tree).build());
-    }
-    TreeJobHandle job =
-        TreeJobHandle.startIfSupported(directory, request.setImportMovedObjects(tree).build());
-    if (job == null) {
-      throw new IOException(
-          "nothing was imported: the source has moved, and the mount runs an older version; run"
-              + " 'curvefs upgrade' on the mount, or mount again");
-    }
-    return job;
   }
 
   /**

@@ -55,13 +55,7 @@ final class MountReadCheck extends JobReport {
       return;
     }
     try (MountReadCheck check = new MountReadCheck(client, fileSystem, source);
-        TreeJobHandle job = TreeJobHandle.startIfSupported(directory, check.request(samples))) {
-      if (job == null) {
-        System.err.println(
-            "curvefs: warning: the mount runs an older version, which cannot check its access to the"
-                + " source: read an imported file to test it");
-        return;
-      }
+        TreeJobHandle job = TreeJobHandle.start(directory, check.request(samples))) {
       TreeStatus last = check.await(job);
       if (last.hasFailure()) {
         throw new IOException(

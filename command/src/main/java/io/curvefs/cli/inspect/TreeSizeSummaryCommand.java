@@ -1,6 +1,5 @@
 package io.curvefs.cli.inspect;
 
-import com.google.protobuf.ByteString;
 import io.curvefs.admin.inspect.SessionlessFileSystemReader;
 import io.curvefs.admin.inspect.UncachedMetadataReader;
 import io.curvefs.admin.support.AdminClient;
@@ -9,7 +8,6 @@ import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.tree.JobResults;
 import io.curvefs.client.caller.JobCaller;
-import io.curvefs.client.control.MountTable;
 import io.curvefs.client.inspect.UsageScan;
 import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.text.FileNameCodec;
@@ -39,7 +37,6 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
   private static final int DEPTH_MAX = 100;
   private static final int TOP_DEFAULT = 20;
   private static final int UNREADABLE_PATHS_MAX = 10_000;
-  private static final ByteString SLASH = ByteString.copyFromUtf8("/");
 
   @Parameters(
       index = "1",
@@ -139,20 +136,10 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
     }
   }
 
-  /** Leaves out the directories that other mounts cover, which a mount of 0.5 does not. */
   private void scanInMount(Path tree) throws IOException {
-    List<ByteString> covered =
-        MountTable.below(tree).stream()
-            .map(point -> FileNameCodec.byteString(point).concat(SLASH))
-            .toList();
-
     new JobResults<>(
             UsageRecord.parser(),
-            record -> {
-              if (covered.stream().noneMatch(record.getPath().concat(SLASH)::startsWith)) {
-                add(record);
-              }
-            },
+            this::add,
             counts -> bars.showTask("listing names", total.files() + total.directories(), 0))
         .query(tree, TreeRequest.newBuilder().setSummarize(SummarizeTree.getDefaultInstance()));
   }

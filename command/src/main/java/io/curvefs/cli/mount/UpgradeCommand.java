@@ -39,6 +39,7 @@ public final class UpgradeCommand implements Callable<Integer> {
   public Integer call() throws Exception {
     Path point = UmountCommand.requireMount(directory).point();
     MountControlClient mount = MountControlClient.containing(point);
+    mount.requireSupportedRelease();
     String previous = BuildVersion.ofProcess(mount.pid());
     long worker =
         MountSupervisor.upgrade(

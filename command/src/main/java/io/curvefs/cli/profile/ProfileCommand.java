@@ -171,6 +171,16 @@ public final class ProfileCommand implements Callable<Integer> {
     }
   }
 
+  private static JsonObject toJson(AccessLogAggregator.ProfileRow line) {
+    return new JsonObject()
+        .with("key", line.key())
+        .with("count", line.count())
+        .with("average_seconds", line.averageMicros() / 1e6)
+        .with("p99_seconds", line.p99Micros() / 1e6)
+        .with("total_seconds", line.totalSeconds())
+        .with("share_percent", line.sharePercent());
+  }
+
   private void show(@Nullable Instant begin, AccessLogAggregator profile) {
     List<AccessLogAggregator.ProfileRow> lines = profile.lines(top);
     if (json) {
@@ -178,7 +188,7 @@ public final class ProfileCommand implements Callable<Integer> {
       shown.put("begin", begin == null ? "" : begin.toString());
       shown.put("requests", profile.records());
       shown.put("malformed", profile.malformed());
-      shown.put("lines", lines);
+      shown.put("lines", lines.stream().map(ProfileCommand::toJson).toList());
       intervals.add(shown);
       return;
     }
@@ -207,20 +217,15 @@ public final class ProfileCommand implements Callable<Integer> {
               + " is not a directory, and an access log names no jobs: give --by job a directory in a mount");
     }
     MountControlClient mount = MountControlClient.containing(FileNameCodec.path(source));
-    AtomicReference<MountActivity> last = new AtomicReference<>(sample(mount));
+    AtomicReference<MountActivity> last = new AtomicReference<>(mount.activity());
     InterruptibleRunner.run(
         () ->
             repeat(
                 mount,
                 begin -> {
-                  MountActivity now = sample(mount);
+                  MountActivity now = mount.activity();
                   showJobs(begin, now.jobsSince(last.getAndSet(now)));
                 }));
-  }
-
-  private static MountActivity sample(MountControlClient mount) throws IOException {
-    String old = "the mount at %s is too old to count requests by job: run 'curvefs upgrade' on it";
-    return mount.activity().orElseThrow(() -> new IOException(old.formatted(mount.root())));
   }
 
   private void showJobs(Instant begin, List<JobActivity> all) {

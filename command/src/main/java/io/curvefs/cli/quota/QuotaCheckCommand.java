@@ -135,8 +135,8 @@ final class QuotaCheckCommand extends AbstractQuotaCommand {
     return new JsonObject()
         .with("path", displayPath(one.path()))
         .with("outcome", one.outcome().name().toLowerCase(Locale.ROOT))
-        .with("bytes_found", one.bytes())
-        .with("bytes_counted", one.counted().getBytes())
+        .with("found_bytes", one.bytes())
+        .with("counted_bytes", one.counted().getBytes())
         .with("inodes_found", one.inodes())
         .with("inodes_counted", one.counted().getInodes());
   }

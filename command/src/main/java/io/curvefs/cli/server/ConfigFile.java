@@ -97,7 +97,6 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
                     : ""),
             null);
       }
-      // the same for all its aliases
       ConfigEntry earlier = entries.put(option.longestName(), entry);
       if (earlier != null && !earlier.value.equals(entry.value)) {
         throw lineError(

@@ -89,13 +89,13 @@ public final class MetaServerCommand implements Callable<Integer> {
   private List<String> join = List.of();
 
   @Option(
-      names = {"--no-auth", "--open"},
+      names = "--no-auth",
       arity = "0..1",
       fallbackValue = "true",
       paramLabel = "true|false",
       description =
           "Create the cluster without authentication or TLS; 'curvefs cluster enable-auth'"
-              + " enables both later. Applies only to the first start. --open is an older name."
+              + " enables both later. Applies only to the first start."
               + " Default: false")
   private boolean open;
 

@@ -274,7 +274,7 @@ public final class SourceAccessOptions {
     if (credentials instanceof S3Credentials.StaticKeys pair) {
       source.getStoreBuilder().setAccessKey(pair.accessKey()).setSecretKey(pair.secretKey());
     } else if (credentials instanceof S3Credentials.Profile named) {
-      // Mounts of older versions must not sign with their credential chain instead.
+      // A source with a profile is stored as anonymous, so nothing signs with the credential chain.
       source.setProfile(named.name()).setAnonymous(true);
     }
   }

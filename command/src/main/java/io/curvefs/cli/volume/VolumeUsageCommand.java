@@ -185,6 +185,6 @@ public final class VolumeUsageCommand extends FileSystemArgumentCommand {
         .with("quarantined_bytes", PoolSetUsage.bytes(line.quarantined()))
         .with("free_bytes", PoolSetUsage.bytes(line.map().free()))
         .with("largest_free_bytes", PoolSetUsage.bytes(line.largestFree()))
-        .withIf(map, "percent_used_of_64ths", line.map().percents());
+        .withIf(map, "used_of_64ths_percent", line.map().percents());
   }
 }

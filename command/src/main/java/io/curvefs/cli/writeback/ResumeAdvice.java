@@ -22,7 +22,7 @@ record ResumeAdvice(String directory, Function<ByteString, String> pathOf) {
   /**
    * Returns the lines that say what was kept, and how to continue.
    *
-   * @param kept null if the mount has not searched, as one of release 0.8 does not
+   * @param kept null if the mount has not searched, for example because there are too many entries
    */
   List<String> lines(@Nullable KeptEntries kept) {
     List<String> lines = new ArrayList<>();

@@ -90,7 +90,7 @@ final class WritebackDiscardCommand implements Callable<Integer> {
       PendingFile.Builder result = file.toBuilder();
       if (!keepsNames && file.getErrno() == 0 && !file.getRemoved()) {
         Path name = job.realPathOf(file);
-        if (file.getLostName().isEmpty()) { // a mount of release 0.6 does not rename
+        if (file.getLostName().isEmpty()) { // a job on a file does not know its name
           result.setLostName(FileNameCodec.byteString(renameToLost(name).getFileName()));
         }
         leaveDanglingLink(job, name);

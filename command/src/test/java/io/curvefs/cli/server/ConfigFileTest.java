@@ -59,10 +59,9 @@ class ConfigFileTest {
     assertThat(dataDirectory(text.replace("\uFEFF", ""), UTF_16LE)).isEqualTo("/data");
   }
 
-  @ParameterizedTest
-  @ValueSource(strings = {"no-auth", "open"})
-  void an_option_can_be_set_by_any_of_its_names(String key) throws IOException {
-    Path file = Files.writeString(directory.resolve("config"), key + " = true");
+  @Test
+  void a_switch_can_be_set() throws IOException {
+    Path file = Files.writeString(directory.resolve("config"), "no-auth = true");
     CommandLine command = new CommandLine(new MetaServerCommand());
     assertThat(
             new ConfigFile(file, command)

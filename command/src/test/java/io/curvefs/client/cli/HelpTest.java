@@ -2,9 +2,7 @@ package io.curvefs.client.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cli.cluster.ClusterEnableAuthCommand;
 import io.curvefs.cli.inspect.InspectionFixture;
-import io.curvefs.cli.server.MetaServerCommand;
 import io.curvefs.cli.support.ManPage;
 import io.curvefs.cli.support.SubcommandRunner;
 import java.util.ArrayList;
@@ -67,20 +65,6 @@ class HelpTest {
             ManPage.subcommands(new CommandLine(Curvefs.class)).stream()
                 .map(CommandLine::getCommandName)
                 .toList());
-  }
-
-  @Test
-  void authentication_keeps_its_older_spellings() {
-    for (String name : List.of("enable-auth", "close")) {
-      List<CommandLine> parsed =
-          ALL.commandLineFor("cluster").parseArgs("cluster", name).asCommandLineList();
-      assertThat(parsed.get(2).<Object>getCommand()).isInstanceOf(ClusterEnableAuthCommand.class);
-    }
-    for (String flag : List.of("--no-auth", "--open", "--open=true")) {
-      CommandLine server = new CommandLine(new MetaServerCommand());
-      assertThat(server.parseArgs(flag).matchedOptionValue("--no-auth", false)).isTrue();
-    }
-    assertThat(InspectionFixture.run("cluster", "--help").out()).containsOnlyOnce("  enable-auth ");
   }
 
   @Test

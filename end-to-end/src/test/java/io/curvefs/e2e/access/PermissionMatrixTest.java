@@ -76,7 +76,6 @@ class PermissionMatrixTest {
 
   private static Stream<String> commandsBelow(CommandLine parent) {
     return parent.getSubcommands().values().stream()
-        .distinct() // aliases
         .flatMap(
             command -> {
               Object code = command.getCommand();

@@ -285,7 +285,7 @@ class WarmupTest {
     Await.until(
         "the warmup's first bytes",
         Duration.ofSeconds(60),
-        () -> status(mount, job).at("/bytesMoved").asLong() > 0);
+        () -> status(mount, job).at("/moved_bytes").asLong() > 0);
   }
 
   @Test
@@ -342,7 +342,7 @@ class WarmupTest {
     Shell.Result end = warmup("status", job, "--mount", mount.root(), "--watch");
     assertThat(end.exit()).isEqualTo(1);
     assertThat(status(mount, job).at("/state").asString()).isEqualTo("CANCELLED");
-    assertThat(status(mount, job).at("/filesCached").asInt()).isLessThan(40);
+    assertThat(status(mount, job).at("/files_cached").asInt()).isLessThan(40);
   }
 
   /** Runs a command on a terminal until that shows something: an extended regular expression. */
@@ -461,7 +461,7 @@ class WarmupTest {
     Shell.Result end = warmup("status", job, "--mount", small.root(), "--watch").ok();
     assertThat(end.out()).contains("failed 0");
     JsonNode status = status(small, Integer.parseInt(job));
-    assertThat(status.at("/filesCached").asInt() + status.at("/filesSkipped").asInt())
+    assertThat(status.at("/files_cached").asInt() + status.at("/files_skipped").asInt())
         .isEqualTo(files);
     assertThat(small.counted("curvefs.cache.bytes{tier=disk}")).isLessThanOrEqualTo(CACHE_BYTES);
     assertThat(small.distinctGets() - gets).as("each object is fetched once").isEqualTo(files);

@@ -111,7 +111,7 @@ class AuthenticationTest {
       List<String> commands =
           List.of(
               "cluster",
-              "cluster close",
+              "cluster enable-auth",
               "cluster token create",
               "cluster token list",
               "cluster token revoke 1",
@@ -194,7 +194,7 @@ class AuthenticationTest {
                 SOON);
         assertThatThrownBy(hello::join).hasMessageContaining("authentication required");
       }
-      assertThat(cluster.members("close").ok().out())
+      assertThat(cluster.members("enable-auth").ok().out())
           .isEqualTo("authentication is already enabled\n");
 
       Matcher kept = Pattern.compile("continues with .*, saved in (.*)").matcher(mount.log());

@@ -316,7 +316,7 @@ class CloneTest {
   }
 
   @Test
-  void the_per_file_fallback_for_older_mounts_makes_the_same_tree() throws IOException {
+  void the_per_file_clone_makes_the_same_tree() throws IOException {
     Shell.bash(
         one.root(), "mkdir -p older/d; echo x > older/d/f; ln older/d/f older/g; ln -s g older/l");
 

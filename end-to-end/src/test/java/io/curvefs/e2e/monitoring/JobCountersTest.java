@@ -56,9 +56,9 @@ class JobCountersTest {
   }
 
   private static JobActivity watch(String script) throws IOException {
-    MountActivity before = control.activityOfSiblings().orElseThrow();
+    MountActivity before = control.activityOfSiblings();
     Shell.bash(mount.root(), script);
-    return control.activity().orElseThrow().job(before.caller()).since(before.job(before.caller()));
+    return control.activity().job(before.caller()).since(before.job(before.caller()));
   }
 
   private static void assertServedBy(ServiceTier tier, JobActivity job) {
@@ -106,7 +106,7 @@ class JobCountersTest {
       Await.until(
           "the server is reported",
           TIMEOUT,
-          () -> control.activity().orElseThrow().memcachedDown().equals(List.of(server.address())));
+          () -> control.activity().memcachedDown().equals(List.of(server.address())));
       cluster.cacheCluster("unbind", "--fs", mount.fileSystem()).ok();
       cluster.cacheCluster("remove", "jobs").ok();
     }

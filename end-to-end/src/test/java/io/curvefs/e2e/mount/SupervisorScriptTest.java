@@ -61,11 +61,6 @@ class SupervisorScriptTest {
   }
 
   @Test
-  void a_worker_of_a_version_without_heartbeats_is_kept() throws IOException {
-    assertThat(supervise("send('serving 0'); await_timeouts(25)").ok().err()).isEmpty();
-  }
-
-  @Test
   void a_runnable_worker_gets_more_time() throws IOException {
     String worker =
         """

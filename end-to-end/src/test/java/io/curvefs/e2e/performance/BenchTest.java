@@ -55,7 +55,7 @@ class BenchTest {
     assertThat(write.at("/ratio_to_baseline").asDouble()).isPositive();
     assertThat(write.at("/ratio_to_raw_s3").asDouble() > 0).isEqualTo(inBucket);
     assertThat(write.at("/s3_requests/put").asDouble()).isEqualTo(inBucket ? 2 : 0);
-    assertThat(report.at("/mount_process/resident_bytes_peak").asLong()).isPositive();
+    assertThat(report.at("/mount_process/peak_resident_bytes").asLong()).isPositive();
     assertThat(report.at("/baseline/caches_dropped_by").asString()).isEqualTo("posix_fadvise");
     assertEmpty(mount.root());
     assertEmpty(local);

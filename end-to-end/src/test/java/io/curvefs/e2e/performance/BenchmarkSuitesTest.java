@@ -52,10 +52,16 @@ class BenchmarkSuitesTest {
   }
 
   @Test
-  void a_released_command_compares_its_peers_and_keeps_their_files() throws IOException {
+  void a_suite_compares_its_peers_and_keeps_their_files() throws IOException {
     Path existing = Files.createFile(data.resolve("existing"));
 
-    String tables = run("bench/beside", "a=" + data + "=true", "b=" + data + "=true").ok().out();
+    String tables =
+        run(
+                "bench/run small-files --peers-only",
+                "--peer=a=" + data + "=true",
+                "--peer=b=" + data + "=true")
+            .ok()
+            .out();
 
     assertThat(tables).contains("a / b", "read, cold", "list and stat, unchanged tree");
     assertThat(output.resolve("result.md")).hasContent(tables);
@@ -91,18 +97,27 @@ class BenchmarkSuitesTest {
   @Tag("long")
   @Test
   void a_cold_epoch_fetches_each_file_once_and_other_epochs_fetch_nothing() {
-    JsonNode report = json("bench/epochs --files=500 --large-files=2 --large-size=8M");
-
-    assertThat(report.path("wrong_bytes").asLong(-1)).isZero();
-    assertThat(report.path("cold_s3_gets").asInt()).isEqualTo(500);
-    for (String prefix : List.of("", "records_", "shards_")) {
-      for (String key : List.of("warm_epoch_s3_gets", "second_host_s3_gets")) {
-        assertThat(report.path(prefix + key).asInt(-1)).as(prefix + key).isZero();
+    JsonNode runs =
+        json("bench/run epochs --http --latency-millis=20 --mbps=0 --files=500 --large-files=2 --large-size=8M")
+            .path("runs");
+    assertThat(runs.values())
+        .allMatch(run -> run.path("wrong_bytes").asLong(0) == 0)
+        .allMatch(run -> run.path("value").asDouble() > 0);
+    assertThat(s3Gets(runs, "files", "cold")).containsExactly(500);
+    for (String part : List.of("files", "records", "shards")) {
+      for (String step : List.of("second_host", "warm_disk", "warm_page_cache")) {
+        assertThat(s3Gets(runs, part, step)).as("%s: %s", part, step).containsExactly(0);
       }
-      for (String key : List.of("second_host_speedup", "warmup_ahead_ratio", "warm_disk_ratio")) {
-        assertThat(report.path(prefix + key).asDouble()).as(prefix + key).isPositive();
-      }
+      assertThat(s3Gets(runs, part, "warmup_ahead")).hasSize(1);
     }
+  }
+
+  private static List<Integer> s3Gets(JsonNode runs, String part, String step) {
+    return runs.values().stream()
+        .filter(run -> run.path("part").asString().equals(part))
+        .filter(run -> run.path("step").asString().equals(step))
+        .map(run -> run.path("s3_gets").asInt(-1))
+        .toList();
   }
 
   /** Runs a suite that starts classes of the test sources. */
@@ -156,7 +171,6 @@ class BenchmarkSuitesTest {
         "first-files",
         "footprint",
         "fresh-reads",
-        "lock-profile --rounds=2",
         "maintenance",
         "metadata",
         "metadata-scale",

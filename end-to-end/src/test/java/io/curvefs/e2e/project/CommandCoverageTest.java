@@ -50,7 +50,6 @@ class CommandCoverageTest {
   /** Returns the commands that do something themselves, and do not only group others. */
   private static Stream<String> commandsBelow(CommandLine parent) {
     return parent.getSubcommands().values().stream()
-        .distinct() // aliases
         .flatMap(
             command -> {
               Object code = command.getCommand();

@@ -14,13 +14,10 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
-import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -44,18 +41,7 @@ class JsonStyleTest {
   private static final Pattern WRITTEN =
       Pattern.compile("\\.(?:(?:with|put)\\(|withIf\\([^\";]*,)\\s*\"([^\"]+)\",");
 
-  /** The styled key of each earlier one, as the page has them. */
-  private static final Map<String, String> EARLIER = new TreeMap<>();
-
   private final Set<String> seen = new TreeSet<>();
-
-  @BeforeAll
-  static void readPage() throws IOException {
-    Pattern.compile("(?m)\\| `(\\w+)` \\| `(\\w+)` \\|$")
-        .matcher(Files.readString(Checkout.HOME.resolve("docs/reference/json.md")))
-        .results()
-        .forEach(row -> EARLIER.put(row.group(1), row.group(2)));
-  }
 
   private static boolean isStyled(String key) {
     return SNAKE_CASE.matcher(key).matches()
@@ -64,23 +50,7 @@ class JsonStyleTest {
   }
 
   @Test
-  void the_page_lists_the_earlier_keys_that_the_code_knows_each_with_one_in_the_style()
-      throws IOException {
-    Map<String, String> known = new TreeMap<>();
-    Path source =
-        Path.of("command/admin/src/main/java/io/curvefs/admin/support/LegacyJsonKeys.java");
-    Pattern.compile("\\(\"(\\w+)\", \"(\\w+)\"")
-        .matcher(Files.readString(Checkout.HOME.resolve(source)))
-        .results()
-        .forEach(row -> known.put(row.group(1), row.group(2)));
-
-    assertThat(EARLIER).isNotEmpty().isEqualTo(known);
-    assertThat(EARLIER.keySet()).noneMatch(JsonStyleTest::isStyled);
-    assertThat(EARLIER.values()).allMatch(JsonStyleTest::isStyled);
-  }
-
-  @Test
-  void no_source_writes_a_key_of_another_style_but_the_earlier_ones() throws IOException {
+  void no_source_writes_a_key_of_another_style() throws IOException {
     for (String sources :
         List.of(
             "command/src/main/java",
@@ -98,12 +68,11 @@ class JsonStyleTest {
     }
 
     assertThat(seen).hasSizeGreaterThan(150);
-    assertThat(seen.stream().filter(key -> !isStyled(key))).isSubsetOf(EARLIER.keySet());
+    assertThat(seen.stream().filter(key -> !isStyled(key))).isEmpty();
   }
 
   @Test
-  void what_commands_print_is_in_the_style_and_has_the_earlier_keys_beside(@TempDir Path dir)
-      throws IOException {
+  void what_commands_print_is_in_the_style(@TempDir Path dir) throws IOException {
     Cluster cluster = SharedCluster.get();
     String meta = "--meta=" + cluster.addresses();
     String bucket = SharedCluster.newFileSystem(Storage.BUCKET);
@@ -140,8 +109,8 @@ class JsonStyleTest {
     check("fsck", volumes, meta);
 
     assertThat(seen)
-        .contains("bytesTotal", "createdSeconds", "p99Micros", "bytes_found", "held_millis")
-        .contains("operations_per_second_planned", "bytes_to_move", "imported_files");
+        .contains("total_bytes", "created", "p99_seconds", "found_bytes", "held_seconds")
+        .contains("planned_operations_per_second", "to_move_bytes", "imported_files");
   }
 
   private void check(Object... command) {
@@ -156,9 +125,7 @@ class JsonStyleTest {
     node.forEach(inner -> checkKeys(command, inner));
     for (String key : node.propertyNames()) {
       seen.add(key);
-      if (EARLIER.containsKey(key)) {
-        assertThat(node.propertyNames()).as(command).contains(EARLIER.get(key));
-      } else if (!key.startsWith("/")) { // a mount point, which is data
+      if (!key.startsWith("/")) { // a mount point, which is data
         assertThat(key)
             .as(command)
             .matches(JsonStyleTest::isStyled, "the style of docs/reference/json.md");

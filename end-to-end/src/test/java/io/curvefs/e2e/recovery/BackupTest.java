@@ -60,7 +60,7 @@ class BackupTest {
               InProcessCommand.curvefs("backup", backup, "--meta", cluster.addresses(), "--json")
                   .ok()
                   .out())
-          .contains("\"cluster\"", "\"held_millis\"");
+          .contains("\"cluster\"", "\"held_seconds\"");
       assertThat(PosixFilePermissions.toString(Files.getPosixFilePermissions(backup)))
           .isEqualTo("rw-------");
       Files.createFile(enough);

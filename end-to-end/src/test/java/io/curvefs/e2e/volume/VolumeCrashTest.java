@@ -62,7 +62,7 @@ class VolumeCrashTest {
     }
     assertThat(report.path("kills").asInt()).isGreaterThanOrEqualTo(KILLS);
     assertThat(report.path("truncate_entries").asDouble()).isBetween(1.0, 100.0);
-    assertThat(report.path("backing_bytes_freed").asLong())
+    assertThat(report.path("backing_freed_bytes").asLong())
         .isGreaterThan(report.path("deleted_bytes").asLong() / 2);
     assertThat(directory).isEmptyDirectory();
     assertThat(MountTable.containing(directory)).isEmpty();

@@ -94,7 +94,7 @@ class VolumeDefragTest {
       assertThat(plan.at("/before/files").asInt()).isEqualTo(3);
       assertThat(plan.at("/before/fragmented_files").asInt()).isEqualTo(3);
       assertThat(plan.at("/before/extents").asInt()).isGreaterThanOrEqualTo(90);
-      assertThat(plan.at("/before/bytes_to_move").asLong()).isEqualTo(3 * (29 * 65536 + 4096));
+      assertThat(plan.at("/before/to_move_bytes").asLong()).isEqualTo(3 * (29 * 65536 + 4096));
       assertThat(plan.at("/before/extents_per_gib").asDouble()).isPositive();
       assertThat(plan.has("after")).isFalse();
       assertThat(plan("defrag")).as("nothing has changed").isEqualTo(plan);

@@ -69,28 +69,14 @@ final class HandoverReceiver {
     }
   }
 
-  /** Sends the secret only if it is needed, because earlier versions reject it. */
-  private static byte[] authenticate(MountControlClient mount, String token, String secret)
-      throws IOException {
-    try {
-      return mount.channel.get(MountProtocol.HANDOVER + token);
-    } catch (MountControlClient.AttributeException e) {
-      if (e.errno != Errno.EACCES) {
-        throw e;
-      }
-      return mount.channel.get(MountProtocol.HANDOVER + token + "." + secret);
-    }
-  }
-
   private static byte[] request(MountControlClient mount, String token, String secret)
       throws IOException {
     try {
-      return authenticate(mount, token, secret);
+      return mount.channel.get(MountProtocol.HANDOVER + token + "." + secret);
     } catch (MountControlClient.AttributeException e) {
       String reason =
           switch (e.errno) {
-            case Errno.ENODATA ->
-                "it was mounted with norestart or by an earlier version; unmount it and mount it again";
+            case Errno.ENODATA -> "it was mounted with norestart; unmount it and mount it again";
             case Errno.EACCES -> "another user has mounted it";
             case Errno.ENOENT, ESTALE ->
                 "its worker does not see %s; set CURVEFS_HANDOVER_DIR to a directory that both share"
@@ -135,10 +121,7 @@ final class HandoverReceiver {
     if (lock < 0 || LibC.INSTANCE.flock(lock, LOCK_EX_NB) != 0) {
       throw new IOException("cannot lock the mount's state: " + Errno.text(Errno.last()));
     }
-    socket.send(
-        fuseDescriptors.size() == 1
-            ? HandoverSender.STOP
-            : HandoverSender.STOP_WITH_ALL_DESCRIPTORS);
+    socket.send(HandoverSender.STOP);
     long deadline = System.nanoTime() + STOP_TIMEOUT.toNanos();
     while (!socket.awaitReadable(PROGRESS_INTERVAL) && System.nanoTime() - deadline < 0) {
       progress.run();

@@ -32,10 +32,10 @@ final class HandoverSender {
   // The messages, in order. The offer has the state's version, the identity and descriptors:
   // the second is the state's, and the others are the connection's.
   static final String OFFER = "offer ";
-  static final String STOP = "stop";
+  static final String STOP = "stop all";
 
-  /** Replaces {@link #STOP} if the offer has more than two descriptors, and all will be used. */
-  static final String STOP_WITH_ALL_DESCRIPTORS = "stop all";
+  /** What a worker of 0.9 sends instead if the offer has only two descriptors. */
+  private static final String SHORT_STOP = "stop";
 
   static final String PREPARED = "prepared";
   static final String REFUSED = "refused ";
@@ -161,8 +161,7 @@ final class HandoverSender {
         OFFER + MountState.VERSION + " " + identity.encode(),
         offered.stream().mapToInt(Integer::intValue).toArray());
     return switch (socket.receive(RESPONSE_TIMEOUT).text()) {
-      case STOP -> offered.subList(0, 2);
-      case STOP_WITH_ALL_DESCRIPTORS -> offered;
+      case STOP, SHORT_STOP -> offered;
       default -> throw new IOException("the new worker has withdrawn");
     };
   }

@@ -8,6 +8,7 @@ import io.curvefs.client.control.warmup.WarmupProtocol;
 import io.curvefs.client.file.UploadBacklog;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.metrics.BuildVersion;
 import io.curvefs.runtime.metrics.MeterValues;
 import io.curvefs.runtime.metrics.MetricsEndpoint;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
@@ -95,6 +96,7 @@ public final class MountControlHandler implements ControlXattrs {
     return switch (name) {
       case MountProtocol.PID ->
           ByteString.copyFromUtf8(Long.toString(ProcessHandle.current().pid()));
+      case VERSION -> ByteString.copyFromUtf8(BuildVersion.text());
       case MountProtocol.BUCKET -> ByteString.copyFromUtf8(bucket);
       case MountProtocol.ACCESS_LOG -> ByteString.copyFromUtf8(accessLog);
       case AUTHENTICATED -> isAuthenticated.getAsBoolean() ? ByteString.EMPTY : null;

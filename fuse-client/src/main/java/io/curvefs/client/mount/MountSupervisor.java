@@ -62,7 +62,7 @@ public final class MountSupervisor {
                     new IOException(
                         mount.root()
                             + " has no supervisor that is visible from here: if it was mounted with"
-                            + " norestart or by an earlier version, unmount it and mount it again"));
+                            + " norestart, unmount it and mount it again"));
     Path pipe = Path.of("/proc/" + worker + "/fd/" + SupervisorLink.MESSAGES);
     if (!Files.getOwner(Path.of("/proc/" + worker)).equals(Files.getOwner(Path.of("/proc/self")))) {
       throw new IOException("only the user who mounted " + mount.root() + " can upgrade it");

@@ -104,7 +104,9 @@ public final class WorkerSuccession {
     FileSystem fileSystem = MountSessions.rehearse(spec, entry.point(), options);
     progress.run();
     MountControlClient mount = MountControlClient.containing(entry.point());
+    mount.requireSupportedRelease();
     HandoverReceiver receiver = new HandoverReceiver(mount);
+    MountState.requireNoRetiredRecords(receiver.stateFile().path());
     receiver.identity().requireFileSystem(fileSystem.getUuid());
     receiver.identity().requireSameOptions(options);
     BacklogStatus backlog = mount.backlog().orElse(null);

@@ -193,7 +193,7 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
     revoked = Set.copyOf(next.getRevokedList());
   }
 
-  /** Applies one step of {@code curvefs cluster close}. Steps cannot be reverted. */
+  /** Applies one step of {@code curvefs cluster enable-auth}. Steps cannot be reverted. */
   private void advance(AuthState step) throws IOException {
     if (!step.hasKey() || step.getAuthStage() == AuthStage.UNRECOGNIZED) {
       throw new ErrorCodeException(ErrorCode.BAD_REQUEST);

@@ -81,7 +81,7 @@ public final class MemcachedProbe {
       }
       return described
           .with("memcached", version)
-          .with("bytes_used", bytesUsed)
+          .with("used_bytes", bytesUsed)
           .with("bytes_max", capacity.totalBytes())
           .with("usable_bytes", capacity.usableBytes())
           .with("memory_bytes_max", capacity.memoryBytes())

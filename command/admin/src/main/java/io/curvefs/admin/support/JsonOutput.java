@@ -1,7 +1,6 @@
 package io.curvefs.admin.support;
 
 import io.curvefs.client.text.TerminalEscaper;
-import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.SerializationFeature;
 import tools.jackson.databind.json.JsonMapper;
 
@@ -18,10 +17,8 @@ public final class JsonOutput {
   }
 
   public static String text(Object value) {
-    JsonNode document = MAPPER.valueToTree(value);
-    LegacyJsonKeys.addStandardKeys(document);
     StringBuilder text = new StringBuilder();
-    MAPPER.writeValueAsString(document).codePoints().forEach(c -> append(text, c));
+    MAPPER.writeValueAsString(value).codePoints().forEach(c -> append(text, c));
     return text.toString();
   }
 

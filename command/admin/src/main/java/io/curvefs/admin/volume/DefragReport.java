@@ -155,7 +155,7 @@ public final class DefragReport {
       values.put("files_moved", moved);
       values.put("files_skipped", skipped);
       values.put("files_failed", failed);
-      values.put("bytes_copied", bytesCopied);
+      values.put("copied_bytes", bytesCopied);
       values.put("seconds", nanos / NANOS);
       values.put("skipped_for", reasons);
       values.put("skipped", names(DefragOutcome.SKIPPED));
@@ -171,7 +171,7 @@ public final class DefragReport {
         .with("extents", totals.extents())
         .with("bytes", totals.bytes())
         .with("extents_per_gib", totals.extentsPerGib())
-        .with("bytes_to_move", totals.bytesToMove());
+        .with("to_move_bytes", totals.bytesToMove());
   }
 
   private List<Map<String, String>> names(DefragOutcome kind) {

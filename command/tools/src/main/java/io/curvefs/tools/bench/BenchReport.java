@@ -183,7 +183,7 @@ public record BenchReport(
       Map<String, Object> process = new LinkedHashMap<>();
       process.put("pid", probe.pid());
       process.put("cpu_seconds", cpuSecondsAll());
-      process.put("resident_bytes_peak", residentBytesPeak);
+      process.put("peak_resident_bytes", residentBytesPeak);
       values.put("mount_process", process);
     }
     return values;
@@ -205,9 +205,9 @@ public record BenchReport(
     values.put("item", series.item().key());
     values.put("threads", series.threads());
     values.put(unit, summary.perSecond());
-    values.put(unit + "_of_rounds", summary.rounds());
-    values.put("latency_median_micros", summary.medianNanos() / 1e3);
-    values.put("latency_p99_micros", summary.p99Nanos() / 1e3);
+    values.put("rounds_" + unit, summary.rounds());
+    values.put("latency_median_seconds", summary.medianNanos() / 1e9);
+    values.put("latency_p99_seconds", summary.p99Nanos() / 1e9);
     if (place == TargetRole.DIRECTORY) {
       results.ratioToBaseline(series).ifPresent(ratio -> values.put("ratio_to_baseline", ratio));
       results.raw(series).ifPresent(rate -> values.put("raw_s3_bytes_per_second", rate));
@@ -217,8 +217,8 @@ public record BenchReport(
       MountRequestCounts requests = summary.cost().requests();
       values.put("mount_cpu_seconds", summary.cost().cpuSeconds());
       values.put("s3_requests", lowerCase(requests.s3()));
-      values.put("s3_bytes_sent", requests.bytesSent());
-      values.put("s3_bytes_received", requests.bytesReceived());
+      values.put("s3_sent_bytes", requests.bytesSent());
+      values.put("s3_received_bytes", requests.bytesReceived());
       values.put("metadata_requests", lowerCase(requests.metadata()));
     }
     return values;

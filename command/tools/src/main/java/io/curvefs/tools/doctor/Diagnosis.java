@@ -166,15 +166,12 @@ final class Diagnosis {
   }
 
   static boolean hasThreadTimes(JobKey job) {
-    return !job.equals(LegacySample.ALL) && !job.sandbox().equals(JobKey.UNKNOWN);
+    return !job.sandbox().equals(JobKey.UNKNOWN);
   }
 
   private static List<String> notes(Observation run, JobTotals job) {
     List<String> notes = new ArrayList<>();
-    if (job.key.equals(LegacySample.ALL)) {
-      notes.add(
-          "This mount is older than 0.4 and does not count by job or time its caches, so the verdict is an estimate and most checks are skipped. 'curvefs upgrade' updates it.");
-    } else if (!hasThreadTimes(job.key)) {
+    if (!hasThreadTimes(job.key)) {
       notes.add(
           "The job is outside the mount's PID namespace, so its threads and CPU time are unknown and the verdict is an estimate.");
     } else if (run.last.caller().watcher() != 0 && job.key.watcher() == 0) {

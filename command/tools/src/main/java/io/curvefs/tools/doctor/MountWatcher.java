@@ -6,7 +6,6 @@ import java.io.IOException;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
@@ -80,7 +79,6 @@ public final class MountWatcher {
   }
 
   private MountActivity request() throws IOException {
-    Optional<MountActivity> sample = hasCommand ? mount.activityOfSiblings() : mount.activity();
-    return sample.isPresent() ? sample.get() : LegacySample.of(mount.statistics());
+    return hasCommand ? mount.activityOfSiblings() : mount.activity();
   }
 }

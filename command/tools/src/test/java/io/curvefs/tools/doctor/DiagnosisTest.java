@@ -491,25 +491,6 @@ class DiagnosisTest {
   }
 
   @Test
-  void an_older_mount_gets_an_estimate() {
-    Observation run = new Observation(LegacySample.of(Map.of()));
-    run.add(
-        LegacySample.of(
-            Map.of(
-                "curvefs.fuse.operations.seconds{operation=READ}",
-                9.0,
-                "curvefs.s3.answers{verb=GET}",
-                100.0,
-                "curvefs.s3.answers.seconds{verb=GET}",
-                8.0,
-                "curvefs.s3.bytes.received",
-                1e6)),
-        10);
-    assertThat(ReportText.render(report(run)))
-        .contains("up to 90 %", "80 ms", "not cached", "older than 0.4");
-  }
-
-  @Test
   @Tag("extended")
   void a_long_run_with_restarts_is_bounded_and_loses_no_request() {
     int samples = 3000;

@@ -11,7 +11,7 @@ import java.util.Map;
  * that differed from the model; a missing or unexpected file counts as at least one byte. {@code
  * unsound_checks} counts the runs of fsck that reported a problem, and {@code
  * free_blocks_when_full} is the most blocks that were free when no file could grow. The run fails
- * if any of these is not 0, or if {@code backing_bytes_freed} is less than half of {@code
+ * if any of these is not 0, or if {@code backing_freed_bytes} is less than half of {@code
  * deleted_bytes}.
  *
  * <p>A check follows each of the {@code kills}, and {@code fault_points} counts those at each
@@ -50,7 +50,7 @@ public record CrashTestReport(
     values.put("extents_by_turnover", findings.extentsByTurnover);
     values.put("free_blocks_when_full", findings.freeBlocksWhenFull.get());
     values.put("deleted_bytes", findings.filesBytesFreed.get());
-    values.put("backing_bytes_freed", findings.backingBytesFreed.get());
+    values.put("backing_freed_bytes", findings.backingBytesFreed.get());
     values.put("changes", findings.changes.get());
     values.put("punches", findings.punches.get());
     values.put("failed_calls", findings.failedCalls.get());
@@ -58,7 +58,7 @@ public record CrashTestReport(
     values.put("defrags", findings.defrags.get());
     values.put("defrag_kills", findings.defragKills.get());
     values.put("defragmented_files", findings.filesMoved.get());
-    values.put("sparse_gib", options.sparseGib());
+    values.put("sparse_bytes", (long) options.sparseGib() << 30);
     values.put("truncate_seconds", truncate.seconds());
     values.put("truncate_call_seconds", truncate.callSeconds());
     values.put("truncate_entries", truncate.entries());

@@ -5,7 +5,7 @@ import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.runtime.libc.LibC;
 import java.nio.file.Path;
 
-/** The control attributes for imported data. A mount of an earlier release has neither. */
+/** The control attributes for imported data. */
 public final class ImportedDataXattrs {
   private static final byte[] HAS = FileNameCodec.bytes(ControlXattrs.HAS_IMPORTED + "\0");
   private static final byte[] SHARE = FileNameCodec.bytes(ControlXattrs.SHARE_IMPORTED + "\0");
@@ -18,10 +18,7 @@ public final class ImportedDataXattrs {
     return LibC.INSTANCE.lgetxattr(FileNameCodec.cString(file), HAS, NO_VALUE, 0) >= 0;
   }
 
-  /**
-   * Lets copy_file_range(2) share imported data with an open file. The result is ignored, because a
-   * mount that rejects the attribute shares that data anyway.
-   */
+  /** Lets copy_file_range(2) share imported data with an open file. */
   public static void allowSharing(Path copy) {
     LibC.INSTANCE.lsetxattr(FileNameCodec.cString(copy), SHARE, NO_VALUE, 0, 0);
   }

@@ -122,23 +122,24 @@ public final class MountControlClient {
     return Long.parseLong(get(MountProtocol.PID));
   }
 
-  /** Whether the mount uses a token. False also if its version is too old to tell. */
+  /** Refuses a mount that is older than the previous release. Any mount can be unmounted. */
+  public void requireSupportedRelease() throws IOException {
+    MountRelease.require(root, channel);
+  }
+
+  /** Whether the mount uses a token. */
   public boolean isAuthenticated() throws IOException {
     return channel.find(ControlXattrs.AUTHENTICATED, Errno.EOPNOTSUPP, Errno.ENODATA) != null;
   }
 
   /** Returns the running tree jobs and warmups that this user may see. */
   public List<MountJob> jobs() throws IOException {
+    requireSupportedRelease();
     List<MountJob> jobs = new ArrayList<>();
     MountJobPage page;
     do {
       String after = jobs.isEmpty() ? "" : jobs.get(jobs.size() - 1).getId();
-      byte[] value = channel.find(MountProtocol.LIST_JOBS + after, Errno.EOPNOTSUPP, Errno.ENODATA);
-      if (value == null) {
-        throw new IOException(
-            "the mount at " + root + " runs an older version, which cannot list its jobs");
-      }
-      page = MountJobPage.parseFrom(value);
+      page = MountJobPage.parseFrom(channel.get(MountProtocol.LIST_JOBS + after));
       jobs.addAll(page.getJobsList());
     } while (page.getMore());
     return jobs;
@@ -146,9 +147,7 @@ public final class MountControlClient {
 
   /** Cancels a tree job. Returns false if the mount has no such job that this user may cancel. */
   public boolean cancelTreeJob(String id) throws IOException {
-    return channel.find(
-            MountProtocol.CANCEL_JOB + id, Errno.ENOENT, Errno.EOPNOTSUPP, Errno.ENODATA)
-        != null;
+    return channel.find(MountProtocol.CANCEL_JOB + id, Errno.ENOENT) != null;
   }
 
   /** Returns the endpoint and bucket. */
@@ -189,22 +188,17 @@ public final class MountControlClient {
     return values;
   }
 
-  /** Samples the mount and this user's jobs. Returns empty if the mount's version is too old. */
-  public Optional<MountActivity> activity() throws IOException {
-    return sample(ControlXattrs.ACTIVITY);
+  /** Samples the mount and this user's jobs. */
+  public MountActivity activity() throws IOException {
+    return MountActivity.decode(channel.get(ControlXattrs.ACTIVITY));
   }
 
   /**
    * Like {@link #activity}. For the next minute, the mount also counts the descendants of this
    * process's parent as a job of their own, which {@link MountActivity#caller} names.
    */
-  public Optional<MountActivity> activityOfSiblings() throws IOException {
-    return sample(ControlXattrs.ACTIVITY_OF_SIBLINGS);
-  }
-
-  private Optional<MountActivity> sample(String name) throws IOException {
-    byte[] value = channel.find(name, Errno.EOPNOTSUPP, Errno.ENODATA);
-    return value == null ? Optional.empty() : Optional.of(MountActivity.decode(value));
+  public MountActivity activityOfSiblings() throws IOException {
+    return MountActivity.decode(channel.get(ControlXattrs.ACTIVITY_OF_SIBLINGS));
   }
 
   /** Returns the metrics in the Prometheus text format. Needs CAP_SYS_ADMIN. */
@@ -281,10 +275,9 @@ public final class MountControlClient {
       return new AttributeException(
           "permission denied: this requires write access to the directory " + root + more, errno);
     }
-    // EOPNOTSUPP and ENODATA: the mount is not CurveFS, or runs an older version.
     return new AttributeException(
         errno == Errno.EOPNOTSUPP || errno == Errno.ENODATA
-            ? "the mount at " + root + " does not support this request: it may run an older version"
+            ? MountRelease.unknownRequest(root)
             : "the request to the mount at " + root + " failed (errno " + errno + "): see its log",
         errno);
   }

@@ -74,11 +74,10 @@ public final class TreeJobHandle implements AutoCloseable {
    * @param directory a directory in a CurveFS mount
    */
   public static TreeJobHandle start(Path directory, TreeRequest request) throws IOException {
-    TreeJobHandle job = startIfSupported(directory, request);
-    if (job == null) {
-      throw failure(directory, Errno.EOPNOTSUPP);
-    }
-    return job;
+    return start(
+        directory,
+        channel(directory),
+        TreeProtocol.isReadOnly(request) ? request : withMountPoints(directory, request));
   }
 
   /** Like {@link #start}, on any inode. A final symbolic link is not followed. */
@@ -87,24 +86,10 @@ public final class TreeJobHandle implements AutoCloseable {
     ControlChannel named = channel(path);
     ControlChannel.Descriptor inode = named.openWithoutFollowing();
     try {
-      TreeJobHandle job =
-          startIfSupported(path, new ControlChannel(inode.path(), named.failure()), request);
-      if (job == null) {
-        throw failure(path, Errno.EOPNOTSUPP);
-      }
-      return job;
+      return start(path, new ControlChannel(inode.path(), named.failure()), request);
     } finally {
       inode.close();
     }
-  }
-
-  /** Like {@link #start}, but returns null if the mount's version lacks this kind of job. */
-  public static @Nullable TreeJobHandle startIfSupported(Path directory, TreeRequest request)
-      throws IOException {
-    return startIfSupported(
-        directory,
-        channel(directory),
-        TreeProtocol.isReadOnly(request) ? request : withMountPoints(directory, request));
   }
 
   /** Adds the mount points below the job's directory, in case the mount cannot see this process. */
@@ -128,8 +113,9 @@ public final class TreeJobHandle implements AutoCloseable {
     return directory;
   }
 
-  private static @Nullable TreeJobHandle startIfSupported(
-      Path path, ControlChannel inode, TreeRequest request) throws IOException {
+  private static TreeJobHandle start(Path path, ControlChannel inode, TreeRequest request)
+      throws IOException {
+    MountRelease.require(path, inode);
     String adminTicket = ticket(inode, ControlXattrs.TREE_ADMIN_TICKET);
     String id = adminTicket != null ? adminTicket : UUID.randomUUID().toString();
     TreeJobHandle job = new TreeJobHandle(path, inode, id, TreeProtocol.isReadOnly(request));
@@ -150,7 +136,10 @@ public final class TreeJobHandle implements AutoCloseable {
         job.descriptor.close();
       }
     }
-    return started ? job : null;
+    if (!started) {
+      throw new IOException(MountRelease.unknownRequest(path));
+    }
+    return job;
   }
 
   /**
@@ -158,6 +147,7 @@ public final class TreeJobHandle implements AutoCloseable {
    * if the mount cannot clone in batches for this process.
    */
   public static @Nullable String ticket(Path path) throws IOException {
+    MountRelease.require(path, channel(path));
     String adminTicket = ticket(channel(path), ControlXattrs.TREE_ADMIN_TICKET);
     return adminTicket != null ? adminTicket : ticket(channel(path), TreeProtocol.TICKET);
   }
@@ -298,10 +288,7 @@ public final class TreeJobHandle implements AutoCloseable {
     }
     return new IOException(
         switch (errno) {
-          case Errno.EOPNOTSUPP, Errno.ENODATA ->
-              "the mount of "
-                  + name
-                  + " runs an older version: run 'curvefs upgrade' on it, or remount it";
+          case Errno.EOPNOTSUPP, Errno.ENODATA -> MountRelease.unknownRequest(path);
           case MountControlClient.NOT_CONNECTED, CONNECTION_ABORTED ->
               "the mount process of " + name + " has ended: unmount it and mount it again";
           default -> name + ": " + reason(errno);

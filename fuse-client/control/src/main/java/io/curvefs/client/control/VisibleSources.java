@@ -77,7 +77,7 @@ public final class VisibleSources {
     return reply.build();
   }
 
-  /** Limits a query to one endpoint. Mounts of 0.5, which hide no source, then find none. */
+  /** Limits a query to one endpoint. */
   public static String queryAt(String endpoint, String target) {
     return ImportSources.id(endpoint, "", "") + "@" + target;
   }

@@ -148,6 +148,21 @@ public final class MountState {
     return new MountState(store);
   }
 
+  /**
+   * Checks that this worker could continue every listing in the state of a worker that still
+   * serves. The result stays valid, because that worker adds no retired records.
+   */
+  public static void requireNoRetiredRecords(Path file) throws IOException {
+    if (storeIn(file)
+        .slotsWith(RecordStore.BYTES | RecordKind.RETIRED_PAGE.code)
+        .findAny()
+        .isPresent()) {
+      throw new IOException(
+          "a program has kept a directory open since before this mount ran release 0.9: try again"
+              + " when it has closed the directory or exited, or unmount and mount again");
+    }
+  }
+
   /** Checks that this worker can continue from a state of the given version. */
   public static void requireReadable(long version) throws IOException {
     if (version != VERSION) {

@@ -63,26 +63,14 @@ public enum RecordKind {
   /** A file that the kernel reads from a backing file: inode, backing id. */
   BACKING_FILE(16),
 
-  /** An open directory: inode, handle, the parent's inode. */
+  /** Like {@link #LISTING_HANDLE}; a worker of 0.9 writes it until the directory's first read. */
   DIRECTORY_HANDLE(17),
 
   /**
-   * Bytes, for a page of a listing: handle, position of the first entry (64 bits each), number of
-   * entries, 1 if it is the last page (32 bits each), and the last name. Only workers up to release
-   * 0.8 write this kind and the next.
+   * Retired, like the codes 19 and 20: a page of a listing that began before release 0.9, and that
+   * no worker can continue any more. See {@link MountState#requireNoRetiredRecords}.
    */
-  DIRECTORY_PAGE(18),
-
-  /**
-   * Bytes: handle, position of a page's first entry, the FNV-1a hash of each name (64 bits each).
-   */
-  DIRECTORY_HASHES(19),
-
-  /**
-   * An entry that the kernel may have cached. Only workers of release 0.3 write it; their successor
-   * removes it.
-   */
-  KERNEL_DENTRY(20),
+  RETIRED_PAGE(18),
 
   /** A thread that got ESTALE and may be retrying: thread id. */
   RETRYING_THREAD(21),
@@ -105,10 +93,7 @@ public enum RecordKind {
    */
   VOLUME_WRITE(26),
 
-  /**
-   * Replaces a {@link #DIRECTORY_HANDLE} at its first read, with the same words. Release 0.8 thus
-   * fails the listing, instead of taking its offset for a position past the end.
-   */
+  /** An open directory: inode, handle, the parent's inode. */
   LISTING_HANDLE(27),
 
   /**

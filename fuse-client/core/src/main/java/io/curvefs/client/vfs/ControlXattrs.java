@@ -47,6 +47,9 @@ public interface ControlXattrs {
   /** Exists, with an empty value, if the mount has authenticated to its cluster with a token. */
   String AUTHENTICATED = "system.curvefs.authenticated";
 
+  /** The version and commit of the mount's worker. */
+  String VERSION = "system.curvefs.version";
+
   /**
    * On a directory, {@code UUID:PATH}: its file system and its path there. It is in the user
    * namespace, because the Hadoop client can read no other.

@@ -252,11 +252,7 @@ final class DirectoryStream {
   @GuardedBy("this")
   private Cursor locate(long offset) throws ErrorCodeException {
     if (offset != ListedPage.DOTS && !ListedPage.isHash(offset) && !usesPositions()) {
-      ListedPage legacy = saved.findLegacy(offset);
-      if (legacy == null) {
-        return locate(index.widen(directory, offset).orElseThrow(DirectoryStream::unknownOffset));
-      }
-      return seek(offset, legacy);
+      return locate(index.widen(directory, offset).orElseThrow(DirectoryStream::unknownOffset));
     }
     for (int i = 0; i < window.size(); i++) {
       PageEntries names = window.get(i).get();

@@ -155,7 +155,7 @@ final class ListedPage {
         decodeHashes(in));
   }
 
-  static long[] decodeHashes(ByteBuffer in) {
+  private static long[] decodeHashes(ByteBuffer in) {
     long[] hashes = new long[in.remaining() / Long.BYTES];
     in.asLongBuffer().get(hashes);
     return hashes;

@@ -8,8 +8,6 @@ import io.curvefs.client.meta.MetadataCachePolicy;
 import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.state.MountState;
-import io.curvefs.client.state.RecordKind;
-import io.curvefs.client.state.StateRecord;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -105,7 +103,6 @@ public final class NameResolver {
     this.writeback = writeback;
     this.lookedUp = new OpenRetryInodeHolds(namespace, state, scheduler);
     this.retrying = new RetryingThreads(state, scheduler::nanoTime);
-    state.inherited(RecordKind.KERNEL_DENTRY).forEach(StateRecord::remove);
   }
 
   /** Returns the inode that a name resolves to, possibly from the cache. */

@@ -156,7 +156,7 @@ public final class WriteOperations {
     if (!notes.isEmpty()) {
       StateRecord note = notes.get(0);
       open.throwIfDataDropped();
-      if (note.get(1) == 0) { // an earlier release has noted the offset before its write
+      if (note.get(1) == 0) { // appendOffset has noted the offset before the write
         writeFully(handle, note.get(0), src);
       }
       return note.get(0);

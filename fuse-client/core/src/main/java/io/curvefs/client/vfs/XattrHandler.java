@@ -71,6 +71,7 @@ public final class XattrHandler {
         || text.startsWith(ControlXattrs.ACTIVITY)
         || text.equals(ControlXattrs.LOCATION)
         || text.equals(ControlXattrs.AUTHENTICATED)
+        || text.equals(ControlXattrs.VERSION)
         || text.equals(ControlXattrs.TREE_ADMIN_TICKET)
         || (isRoot && text.equals(ControlXattrs.METRICS))
         || text.startsWith(ControlXattrs.PREFIX);

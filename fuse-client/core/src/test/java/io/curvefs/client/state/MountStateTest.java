@@ -72,8 +72,8 @@ class MountStateTest {
             """
             FUSE_INIT=1 FIXED_SETTINGS=2 WAITING_REQUEST=3 PID_NAMESPACE=4 RECEIVED_REQUEST=5
             FILE_HANDLE=10 DIRTY_FILE=11 HELD_FILE=12 NEW_HANDLE=13 APPEND_OFFSET=14
-            CACHED_VERSIONS=15 BACKING_FILE=16 DIRECTORY_HANDLE=17 DIRECTORY_PAGE=18
-            DIRECTORY_HASHES=19 KERNEL_DENTRY=20 RETRYING_THREAD=21 LAST_GRANT=22
+            CACHED_VERSIONS=15 BACKING_FILE=16 DIRECTORY_HANDLE=17 RETIRED_PAGE=18
+            RETRYING_THREAD=21 LAST_GRANT=22
             BLOCKS_TO_RETURN=23 DIRECTORY_NODE=24 LISTING_HANDLE=27 LISTING_PAGE=28 RECENT_PAGE=29
             SESSION=40 USED_GROUP=41 REQUEST_SLOT=42 MUTATION=43 SLICE_COUNTER=44
             LOCK_CLAIM=45 FILE_LOCKS=46 RETAINED_FILE=70"""
@@ -113,12 +113,12 @@ class MountStateTest {
     List<ByteBuffer> expected = List.of();
     for (int worker = 0; worker < 10; worker++) {
       MountState state = MountState.open(file);
-      List<StateRecord> live = new ArrayList<>(state.inherited(RecordKind.KERNEL_DENTRY));
+      List<StateRecord> live = new ArrayList<>(state.inherited(RecordKind.RECENT_PAGE));
       assertThat(contents(live)).containsExactlyInAnyOrderElementsOf(expected);
       for (int step = 0; step < 2_000; step++) {
         byte[] content = new byte[random.nextInt(1_000)];
         random.nextBytes(content);
-        live.add(state.addBytes(RecordKind.KERNEL_DENTRY, content));
+        live.add(state.addBytes(RecordKind.RECENT_PAGE, content));
         assertThat(live.get(live.size() - 1).bytes()).isEqualTo(content);
         if (live.size() > 500) {
           live.remove(random.nextInt(live.size())).remove();
@@ -168,5 +168,23 @@ class MountStateTest {
     assertThat(third.afterCrash().inheritedNotes(RecordKind.NEW_HANDLE)).hasSize(1);
     third.finishResends();
     assertThat(third.afterCrash().inheritedNotes(RecordKind.NEW_HANDLE)).isEmpty();
+  }
+
+  @Test
+  void a_state_is_refused_only_while_it_has_a_retired_record(@TempDir Path temporary)
+      throws IOException {
+    Path file = Files.createFile(temporary.resolve("state"));
+    MountState serving = MountState.open(file);
+    serving.addBytes(RecordKind.LISTING_PAGE, new byte[300]);
+    MountState.requireNoRetiredRecords(file);
+
+    StateRecord retired = serving.addBytes(RecordKind.RETIRED_PAGE, new byte[300]);
+    byte[] before = Files.readAllBytes(file);
+    assertThatThrownBy(() -> MountState.requireNoRetiredRecords(file))
+        .hasMessageContaining("kept a directory open");
+    assertThat(file).hasBinaryContent(before);
+
+    retired.remove();
+    MountState.requireNoRetiredRecords(file);
   }
 }

@@ -21,7 +21,6 @@ import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
 import java.util.ArrayList;
-import java.util.HexFormat;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -107,25 +106,14 @@ class RestartedNamesTest extends OnLocalMount {
   }
 
   @Test
-  void the_directory_records_of_version_1_are_read() throws IOException {
+  void a_directory_that_the_previous_release_has_opened_is_listed() throws IOException {
     make("b");
     make("c");
-    MountState state = vfs.state();
-    state.add(RecordKind.DIRECTORY_HANDLE, root.value(), 7, root.value());
-    String key = "0700000000000000" + "0000000000000000";
-    // A page that had "a" and "b", and is not the last
-    state.addBytes(RecordKind.DIRECTORY_PAGE, HexFormat.of().parseHex(key + "020000000000000062"));
-    state.addBytes(
-        RecordKind.DIRECTORY_HASHES,
-        HexFormat.of().parseHex(key + "8cec01864cdc63af" + "a5f101864cdf63af"));
+    vfs.state().add(RecordKind.DIRECTORY_HANDLE, root.value(), 7, root.value());
     crash();
-    assertThat(list(7, 3, 10).keySet()).containsExactly("b", "c");
-    crash();
-    assertThat(list(7, 4, 10)).containsOnlyKeys("c");
+    assertThat(list(7, 2, 10).keySet()).containsExactly("b", "c");
     vfs.directories().release(7);
-    MountState left = vfs.state().afterCrash();
-    assertThat(left.inherited(RecordKind.DIRECTORY_PAGE)).isEmpty();
-    assertThat(left.inherited(RecordKind.DIRECTORY_HASHES)).isEmpty();
+    assertThat(vfs.state().afterCrash().inherited(RecordKind.DIRECTORY_HANDLE)).isEmpty();
   }
 
   @Test
@@ -166,13 +154,6 @@ class RestartedNamesTest extends OnLocalMount {
     assertThat(vfs.state().inherited(RecordKind.HELD_FILE)).isNotEmpty();
     vfs.state().finishResends();
     assertThat(vfs.state().afterCrash().inherited(RecordKind.HELD_FILE)).isEmpty();
-  }
-
-  @Test
-  void the_name_records_of_a_released_worker_are_freed() throws IOException {
-    vfs.state().addBytes(RecordKind.KERNEL_DENTRY, new byte[41]);
-    crash();
-    assertThat(vfs.state().afterCrash().inherited(RecordKind.KERNEL_DENTRY)).isEmpty();
   }
 
   private record RootCredentials(int uid, int gid, int thread)

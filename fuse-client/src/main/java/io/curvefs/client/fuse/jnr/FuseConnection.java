@@ -65,9 +65,6 @@ public final class FuseConnection {
   /** Other descriptors than the anchor, through which earlier workers read inherited requests. */
   private volatile List<Integer> earlierDescriptors = List.of();
 
-  /** See {@link #handoverDescriptors}. */
-  private volatile int spare = NONE;
-
   @GuardedBy("this")
   private int notificationDescriptor = NONE;
 
@@ -232,20 +229,15 @@ public final class FuseConnection {
   }
 
   /**
-   * Returns the descriptors for a successor. A worker of release 0.3 uses only the first, and
-   * cannot replay requests after a crash. Unless it has lock waiters to answer, it therefore gets
-   * one that closes when it dies.
+   * Returns the descriptors for a successor, first those that it cannot do without.
    *
    * @param ofLockWaits the descriptors of the requests that wait for a lock
    */
-  List<Integer> handoverDescriptors(List<Integer> ofLockWaits) throws IOException {
+  List<Integer> handoverDescriptors(List<Integer> ofLockWaits) {
     if (recovery != RequestRecovery.REPLAY) {
       return List.of(descriptor);
     }
-    if (spare == NONE) {
-      spare = cloneOf(anchor);
-    }
-    List<Integer> all = new ArrayList<>(ofLockWaits.isEmpty() ? List.of(spare) : ofLockWaits);
+    List<Integer> all = new ArrayList<>(ofLockWaits);
     all.add(descriptor);
     all.addAll(earlierDescriptors);
     return all.stream().distinct().toList();

@@ -234,7 +234,7 @@ public final class JnrFuseMount {
   }
 
   /** See {@link FuseConnection#handoverDescriptors}. */
-  public List<Integer> handoverDescriptors() throws IOException {
+  public List<Integer> handoverDescriptors() {
     return connection.handoverDescriptors(lockWaitDescriptors());
   }
 

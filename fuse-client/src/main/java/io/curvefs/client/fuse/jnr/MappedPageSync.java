@@ -85,7 +85,7 @@ final class MappedPageSync {
 
   /**
    * Sends a truncation that the mount answers with the actual length. The kernel excludes writes
-   * meanwhile. Its own length is invalid, in case a worker of an earlier release gets it.
+   * meanwhile. Its own length is invalid, so that it can never be executed as it is.
    */
   CompletableFuture<?> resetLength(InodeId inode) {
     IntConsumer truncate =

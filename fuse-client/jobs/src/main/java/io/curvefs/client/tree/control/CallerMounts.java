@@ -95,7 +95,7 @@ public final class CallerMounts {
   MountPoints listedIn(TreeRequest request, InodeId directory, @Nullable InodeId source)
       throws ErrorCodeException {
     List<ByteString> paths = new ArrayList<>(request.getMountPointsList());
-    // Commands of release 0.5 have only the lists of particular jobs.
+    // The lists of particular jobs add the mount points in other bind mounts of the tree.
     paths.addAll(request.getRemove().getMountPointsList());
     paths.addAll(request.getImportObjects().getMountPointsList());
     paths.addAll(request.getImportMovedObjects().getMountPointsList());

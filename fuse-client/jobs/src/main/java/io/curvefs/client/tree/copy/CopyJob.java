@@ -44,15 +44,10 @@ public final class CopyJob {
   /** The file data read so far, including that of files which are not complete yet. */
   public static final String BYTES_READ = "bytes_read";
 
-  /**
-   * The files whose bytes were compared. A mount that cannot compare does not report this count.
-   */
+  /** The files whose bytes were compared. Commands of 0.9 warn unless it is reported, even as 0. */
   public static final String COMPARED = "compared";
 
-  /**
-   * The entries whose ACLs a mount with noacl dropped. A mount that copies neither ACLs nor
-   * extended attributes does not report this count.
-   */
+  /** The entries whose ACLs a mount with noacl dropped. Always reported, like {@link #COMPARED}. */
   public static final String ACLS_LOST = "acls_lost";
 
   private final TreeJobContext job;

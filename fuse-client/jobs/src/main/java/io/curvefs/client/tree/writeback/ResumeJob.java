@@ -120,7 +120,7 @@ public final class ResumeJob {
 
   /**
    * Whether a file has only lost its end, and is of use without it. The marks of a program that
-   * does not use O_APPEND, and those of release 0.7, do not show that.
+   * does not use O_APPEND do not show that.
    */
   private static boolean isLog(PendingUpload file) {
     List<String> path = file.names();
