@@ -21,7 +21,9 @@ public final class BuildVersion {
 
   private BuildVersion() {}
 
-  /** Returns text such as {@code 0.10.0+9b947f7c}, or {@code unknown} outside an assembled build. */
+  /**
+   * Returns text such as {@code 0.10.0+9b947f7c}, or {@code unknown} outside an assembled build.
+   */
   public static String text() {
     return TEXT;
   }
