@@ -92,7 +92,12 @@ class OldReleaseTest {
           return CompletableFuture.completedFuture(
               method == RpcMethod.HELLO
                   ? HelloReply.newBuilder()
-                      .setServer(ServerInfo.newBuilder().setProtocol(TOO_OLD))
+                      .setServer(
+                          ServerInfo.newBuilder()
+                              .setId(2)
+                              .setHost("old")
+                              .setPort(1)
+                              .setProtocol(TOO_OLD))
                       .build()
                   : CoordinateReply.newBuilder().setRouting(routing).build());
         };

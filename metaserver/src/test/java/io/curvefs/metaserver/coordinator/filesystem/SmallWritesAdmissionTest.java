@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.coordinator.CoordinatorFixture;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.proto.AdvanceSmallWrites;
@@ -153,6 +154,7 @@ class SmallWritesAdmissionTest extends CoordinatorFixture {
     create("a");
     open("a");
     int session = openWithoutSupport().getId();
+    Objects.requireNonNull(coordinator.leaderTerm()).leases().begin(new SessionId(session));
     set(false);
 
     set(true);

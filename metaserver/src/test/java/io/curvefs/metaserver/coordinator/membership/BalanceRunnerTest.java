@@ -344,14 +344,15 @@ class BalanceRunnerTest {
 
   @Test
   void the_plan_names_an_obstacle_and_the_run_splits_once_it_is_gone() throws Exception {
-    server2Differs = true;
+    groupBytes = 10 * GIB;
+    server2FreeBytes = 12 * GIB - 1;
     pass(1);
     assertThat(run(true).getObstaclesList())
         .singleElement()
         .asString()
         .startsWith("cannot split groups 1, 2, 3: ");
     pass(1);
-    server2Differs = false;
+    server2FreeBytes = 500 * GIB;
 
     assertThat(finish().getDeviationsList()).anyMatch(why -> why.endsWith("can be split now"));
     assertThat(coordinator.tables().splits()).isNotEmpty();
