@@ -5,8 +5,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.simulation.EntryHook.Step;
 import io.curvefs.metaserver.simulation.SimulatedRaft;
@@ -20,8 +22,10 @@ import io.curvefs.proto.SetAttributes;
 import io.curvefs.runtime.simulation.SimulatedNetwork;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
+import io.micrometer.core.instrument.FunctionCounter;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
@@ -47,14 +51,15 @@ public final class ScriptedCluster {
   /** A mount without leases, which the test may call directly. */
   final SimulatedMount observer;
 
-  private ScriptedCluster(Simulation simulation, int servers, int groups) throws Exception {
+  private ScriptedCluster(Simulation simulation, int servers, int groups, LeasePeriods periods)
+      throws Exception {
     this.simulation = simulation;
     cluster =
         new SimulatedCluster(
             simulation,
             new SimulatedNetwork(simulation),
             new SimulatedBucket(simulation),
-            new SimulatedCluster.Config(1, servers, groups, LeasePeriods.DEFAULT));
+            new SimulatedCluster.Config(1, servers, groups, periods));
     raft = cluster.raft();
     admin = new AdminClient(cluster, simulation.driver());
     cluster.servers().forEach(Machine::start);
@@ -69,6 +74,12 @@ public final class ScriptedCluster {
     observer = mount(simulation.driver(), false);
   }
 
+  /** Starts a cluster. Must be called in the simulation's driver. */
+  public static ScriptedCluster form(
+      Simulation simulation, int servers, int groups, LeasePeriods periods) throws Exception {
+    return new ScriptedCluster(simulation, servers, groups, periods);
+  }
+
   public static void run(int servers, Script script) {
     run(servers, 2, script);
   }
@@ -79,7 +90,7 @@ public final class ScriptedCluster {
           .driver()
           .after(SIMULATED_MAX)
           .execute(() -> simulation.fail("the test hangs\n" + simulation.describeBlockedTasks()));
-      simulation.run(() -> script.run(new ScriptedCluster(simulation, servers, groups)));
+      simulation.run(() -> script.run(form(simulation, servers, groups, LeasePeriods.DEFAULT)));
     }
   }
 
@@ -110,13 +121,45 @@ public final class ScriptedCluster {
             () -> SimulatedMount.connect(cluster, Scenario.FILE_SYSTEM, process, options)));
   }
 
+  /** Mounts the file system in the driver, as a worker that continues from a state. */
+  public SimulatedMount mount(MetaOptions options, MountState state) throws ErrorCodeException {
+    SimulatedProcess driver = simulation.driver();
+    return SimulatedMount.connect(
+        cluster, Scenario.FILE_SYSTEM, driver, options, cluster.network().of(driver), state);
+  }
+
+  /** Returns how often changes have waited for names in the kernel of another mount. */
+  public double nameWaits() {
+    return cluster.servers().stream()
+        .flatMap(
+            server -> server.metrics().find("curvefs.group.name.waits").functionCounters().stream())
+        .mapToDouble(FunctionCounter::count)
+        .sum();
+  }
+
+  /** Makes the leader of a group hand all its groups over, as before a shutdown. */
+  public void transferLeadership(RaftGroupId group) throws Exception {
+    SimulatedProcess leader = raft.leader(group).orElseThrow();
+    for (SimulatedServer server : cluster.servers()) {
+      if (server.name().equals(leader.name())) {
+        await(server.transferLeadership());
+      }
+    }
+    assertThat(raft.leader(group)).isNotEqualTo(Optional.of(leader));
+  }
+
+  /** Shuts all servers down, and starts them again a second later. */
+  public void restart() {
+    cluster.servers().forEach(server -> server.restartGracefully(Duration.ofSeconds(1)));
+  }
+
   @CanIgnoreReturnValue
   public InodeId create(InodeId parent, String name, FileType type) throws ErrorCodeException {
     return observer.namespace().mutator().create(entry(parent, name, type)).id();
   }
 
   /** Runs blocking code in a new thread of a process. */
-  <T> CompletableFuture<T> start(SimulatedProcess process, Callable<T> call) {
+  public <T> CompletableFuture<T> start(SimulatedProcess process, Callable<T> call) {
     CompletableFuture<T> result = new CompletableFuture<>();
     process.spawn(
         () -> {
@@ -130,16 +173,16 @@ public final class ScriptedCluster {
   }
 
   @CanIgnoreReturnValue
-  <T> T await(CompletableFuture<T> result) throws InterruptedException, ExecutionException {
+  public <T> T await(CompletableFuture<T> result) throws InterruptedException, ExecutionException {
     return simulation.driver().await(result);
   }
 
-  void pause(Duration duration) {
+  public void pause(Duration duration) {
     simulation.driver().pause(duration);
   }
 
   /** Polls a condition, which must become true within {@link Scenario#LIVENESS_BOUND}. */
-  void until(String expectation, Callable<Boolean> condition) throws Exception {
+  public void until(String expectation, Callable<Boolean> condition) throws Exception {
     long deadline = simulation.nanos() + Scenario.LIVENESS_BOUND.toNanos();
     while (!condition.call()) {
       assertThat(simulation.nanos()).as(expectation).isLessThan(deadline);

@@ -3,6 +3,7 @@ package io.curvefs.simulation;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.Session;
@@ -59,6 +60,17 @@ public record SimulatedMount(
       MetaOptions options,
       Network network)
       throws ErrorCodeException {
+    return connect(cluster, fileSystem, process, options, network, MountState.inMemory());
+  }
+
+  static SimulatedMount connect(
+      SimulatedCluster cluster,
+      String fileSystem,
+      SimulatedProcess process,
+      MetaOptions options,
+      Network network,
+      MountState state)
+      throws ErrorCodeException {
     MeterRegistry registry = SimulatedMeters.newRegistry(process);
     MetaClient meta =
         MetaClient.connect(
@@ -69,7 +81,8 @@ public record SimulatedMount(
             CONNECT_TIMEOUT,
             process,
             network,
-            registry);
+            registry,
+            state);
     return new SimulatedMount(
         process,
         meta,
@@ -80,7 +93,7 @@ public record SimulatedMount(
   }
 
   /** Returns how many requests of these operations were sent to the metaservers. */
-  int requests(String... operations) {
+  public int requests(String... operations) {
     return Stream.of(operations)
         .flatMap(
             name ->

@@ -5,9 +5,11 @@ import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.server.MetaServer;
 import io.curvefs.metaserver.server.ServerEnvironment;
 import io.curvefs.runtime.simulation.SimulatedProcess;
+import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /** A machine that runs a real metaserver, and restarts it as a service manager does. */
@@ -18,6 +20,7 @@ public final class SimulatedServer extends Machine {
   private final SimulatedCluster cluster;
   private final MetaServerConfig config;
   private @Nullable MetaServer server;
+  private MeterRegistry metrics;
 
   SimulatedServer(SimulatedCluster cluster, String name, MetaServerConfig config) {
     super(cluster.simulation(), name);
@@ -42,11 +45,12 @@ public final class SimulatedServer extends Machine {
             (bucket, limits) -> cluster.bucket().open(started),
             peer -> null,
             directory -> DISK);
+    metrics = SimulatedMeters.newRegistry(started);
     try {
       server =
           MetaServer.start(
               config,
-              SimulatedMeters.newRegistry(started),
+              metrics,
               () -> {},
               message -> simulation.fail(name() + " must stop: " + message),
               environment);
@@ -62,6 +66,15 @@ public final class SimulatedServer extends Machine {
   /** Whether the server has started and is ready for requests. */
   boolean isReady() {
     return server != null && server.readinessProblem().isEmpty();
+  }
+
+  /** Returns the metrics of the last process that was started. */
+  MeterRegistry metrics() {
+    return metrics;
+  }
+
+  CompletableFuture<Void> transferLeadership() {
+    return process().spawn(server::transferLeadership);
   }
 
   /** Shuts the server down as SIGTERM does, and starts it again later. */

@@ -6,12 +6,11 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
-import io.curvefs.metaserver.coordinator.CoordinatorFixture;
-import io.curvefs.metaserver.coordinator.LoneGroup;
+import io.curvefs.metaserver.coordinator.SimulatedLoneGroup;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
+import io.curvefs.metaserver.coordinator.leader.PeriodicCoordinatorJob;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.ActivateFileSystem;
 import io.curvefs.proto.BalanceLimits;
 import io.curvefs.proto.BalanceReply;
@@ -33,32 +32,31 @@ import io.curvefs.proto.ServerBalance;
 import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.rpc.Deadline;
-import io.curvefs.runtime.time.Scheduler;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.simulation.InSimulation;
+import io.curvefs.runtime.simulation.SimulatedProcess;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.concurrent.locks.LockSupport;
 import java.util.stream.IntStream;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The coordinator on a real log, after two servers have joined three. The servers are made up. */
-@Timeout(60)
+/**
+ * The coordinator on a simulated log, after two servers have joined three. The servers are made up.
+ */
 @Tag("extended")
 class BalanceRunnerTest {
   private static final int PARTITIONS = 24;
@@ -66,12 +64,13 @@ class BalanceRunnerTest {
   private static final long GIB = 1L << 30;
 
   @TempDir private Path directory;
+  @RegisterExtension final InSimulation inSimulation = new InSimulation();
 
+  private final SimulatedProcess process = inSimulation.simulation().driver();
   private final AtomicLong nanoTime = new AtomicLong();
-  private final ScheduledExecutorService thread = Executors.newSingleThreadScheduledExecutor();
-  private final Map<Integer, Integer> leaders = new ConcurrentHashMap<>();
+  private final ScheduledExecutorService thread = process.newScheduledPool("jobs", 1);
+  private final Map<Integer, Integer> leaders = new TreeMap<>();
   private final Set<Integer> up = new TreeSet<>();
-  private LoneGroup log;
   private Coordinator coordinator;
   private ReplicaMover moves;
   private GroupSplitter splits;
@@ -84,17 +83,14 @@ class BalanceRunnerTest {
   private long hotRequestsTotal;
   private long groupBytes;
   private long server2FreeBytes = 500 * GIB;
-  private volatile boolean server2Differs;
-  private volatile boolean transfersFail;
-  private volatile boolean movesHang;
-  private volatile boolean splitsHang;
+  private boolean server2Differs;
+  private boolean transfersFail;
+  private boolean movesHang;
+  private boolean splitsHang;
 
   @BeforeEach
   void start() throws Exception {
-    coordinator =
-        new Coordinator(
-            LeasePeriods.DEFAULT.session(), Scheduler.SYSTEM, WallClock.SYSTEM, nanoTime::get);
-    log = new LoneGroup(directory, coordinator);
+    coordinator = SimulatedLoneGroup.start(inSimulation.simulation(), directory, nanoTime::get);
     moves = new ReplicaMover(coordinator, this::steer, server -> null, nanoTime::get, thread);
     splits =
         new GroupSplitter(
@@ -109,7 +105,7 @@ class BalanceRunnerTest {
             moves,
             splits,
             new ServerDrainer(coordinator, moves),
-            WallClock.SYSTEM,
+            process,
             thread);
     expander =
         new ClusterExpander(
@@ -118,10 +114,7 @@ class BalanceRunnerTest {
                 coordinator,
                 (group, request, deadline) ->
                     CompletableFuture.completedFuture(ParticipateReply.getDefaultInstance()),
-                WallClock.SYSTEM));
-    while (coordinator.leaderTerm() == null) {
-      LockSupport.parkNanos(1_000_000);
-    }
+                process));
     FormCluster.Builder form = FormCluster.newBuilder().setUuid("some");
     for (int group = 1; group <= 3; group++) {
       form.addGroups(GroupInfo.newBuilder().setId(group).addAllServers(List.of(1, 2, 3)));
@@ -139,14 +132,12 @@ class BalanceRunnerTest {
     pass(2);
   }
 
-  @AfterEach
-  void stop() {
-    jobs.close();
-    log.close();
+  private void tick(PeriodicCoordinatorJob job) {
+    process.join(CompletableFuture.runAsync(job::tick, thread));
   }
 
   private void change(CoordinatorChange.Builder change) {
-    coordinator.propose(coordinator.leaderTerm(), change).join();
+    process.join(coordinator.propose(coordinator.leaderTerm(), change));
   }
 
   private static ServerInfo.Builder server(int id) {
@@ -181,14 +172,15 @@ class BalanceRunnerTest {
       nanoTime.addAndGet(TimeUnit.SECONDS.toNanos(1));
       hotRequestsTotal += hotRequests;
       up.forEach(this::report);
-      thread.submit(jobs::tick).get();
-      // The clock must not advance while a step waits for the real log.
+      tick(jobs);
+      // The clock must not advance while a step waits for the log.
       while (!movesHang
           && coordinator.leaderTerm().balance().describeRunning().stream()
               .anyMatch(step -> !splitsHang || step.getKind() != BalanceStep.Kind.SPLIT)) {
         up.forEach(this::report);
-        thread.submit(moves::tick).get();
-        thread.submit(splits::tick).get();
+        tick(moves);
+        tick(splits);
+        process.pause(Duration.ofMillis(1));
       }
       expander.formGroups(coordinator.leaderTerm());
       expander.spread(coordinator.leaderTerm(), coordinator.tables().fileSystem(1));
@@ -233,7 +225,7 @@ class BalanceRunnerTest {
   }
 
   private BalanceReply ask(BalanceRequest.Builder request) {
-    return jobs.handle(coordinator.leaderTerm(), request.build()).join().getBalance();
+    return process.join(jobs.handle(coordinator.leaderTerm(), request.build())).getBalance();
   }
 
   private BalanceReply status() {
@@ -380,14 +372,14 @@ class BalanceRunnerTest {
     assertThat(plan().getObstaclesList())
         .isNotEmpty()
         .allMatch(why -> why.contains("metaserver 2"));
-    assertThatThrownBy(() -> splits.split(coordinator.leaderTerm(), 1, moved).join())
+    assertThatThrownBy(() -> process.join(splits.split(coordinator.leaderTerm(), 1, moved)))
         .hasMessageContainingAll("cannot split group 1", "metaserver 2", "12.0 GiB");
     assertThat(coordinator.tables().splits()).isEmpty();
 
     server2FreeBytes = 12 * GIB;
     pass(1);
 
-    assertThat(splits.split(coordinator.leaderTerm(), 1, moved).join().getDone()).isTrue();
+    assertThat(process.join(splits.split(coordinator.leaderTerm(), 1, moved)).getDone()).isTrue();
   }
 
   @Test
@@ -431,7 +423,9 @@ class BalanceRunnerTest {
     splitsHang = true;
     int parent = run(true).getPlanned(0).getGroup();
     pass(1);
-    CoordinatorFixture.until(() -> coordinator.tables().runningSplit() != null);
+    while (coordinator.tables().runningSplit() == null) {
+      process.pause(Duration.ofMillis(10));
+    }
 
     up.remove(3);
     pass(11 * MINUTE);

@@ -6,19 +6,12 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.coordinator.SimulatedLoneGroup;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
-import io.curvefs.metaserver.coordinator.table.CoordinatorStateMachine;
-import io.curvefs.metaserver.raft.RaftGroupReplica;
-import io.curvefs.metaserver.raft.RaftHost;
-import io.curvefs.metaserver.raft.RaftSettings;
-import io.curvefs.metaserver.session.LeasePeriods;
-import io.curvefs.metaserver.store.SharedRocksDbMemory;
-import io.curvefs.metaserver.testing.RaftHosts;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.BalanceRequest;
 import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.CoordinatorChange;
-import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.FormCluster;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.GroupLoad;
@@ -29,10 +22,8 @@ import io.curvefs.proto.ServerBalance;
 import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.rpc.Deadline;
-import io.curvefs.runtime.rpc.HostPort;
-import io.curvefs.runtime.rpc.testing.FreePorts;
-import io.curvefs.runtime.time.Scheduler;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.simulation.InSimulation;
+import io.curvefs.runtime.simulation.SimulatedProcess;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -41,32 +32,27 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.concurrent.locks.LockSupport;
 import java.util.stream.IntStream;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The coordinator on a real log; what three metaservers report of six groups is made up. */
-@Timeout(60)
+/** The coordinator on a simulated log; what three metaservers report of six groups is made up. */
 class BalanceStepExecutorTest {
   private static final int SERVERS = 3;
   private static final int GROUPS = 6;
   private static final int MINUTE = 60;
 
   @TempDir Path directory;
+  @RegisterExtension final InSimulation inSimulation = new InSimulation();
 
-  private final SharedRocksDbMemory resources = new SharedRocksDbMemory(16 << 20, 16 << 20);
+  private final SimulatedProcess process = inSimulation.simulation().driver();
   private final AtomicLong nanoTime = new AtomicLong();
-  private RaftHost host;
-  private RaftGroupReplica<CoordinatorOutcome> raft;
   private Coordinator coordinator;
   private BalanceStepExecutor jobs;
 
@@ -79,32 +65,12 @@ class BalanceStepExecutorTest {
   private final List<Integer> asked = new ArrayList<>();
 
   /** As the jobs have it: a tick of theirs may be waiting there. */
-  private final ScheduledExecutorService thread = Executors.newSingleThreadScheduledExecutor();
+  private final ScheduledExecutorService thread = process.newScheduledPool("jobs", 1);
 
   @BeforeEach
   void start() throws Exception {
-    HostPort address = new HostPort("127.0.0.1", FreePorts.one());
-    host =
-        RaftHosts.start(
-            address,
-            "test",
-            directory.resolve("logs"),
-            resources,
-            new RaftSettings(200, 3600, 0, 5_000),
-            m -> {});
-    raft =
-        host.startGroup(
-            new RaftGroupId(0),
-            directory,
-            List.of(address),
-            new CoordinatorStateMachine(),
-            kind -> {},
-            problem -> {});
-    coordinator =
-        new Coordinator(
-            LeasePeriods.DEFAULT.session(), Scheduler.SYSTEM, WallClock.SYSTEM, nanoTime::get);
-    coordinator.attachReplica(raft);
-    ScheduledExecutorService idle = Executors.newSingleThreadScheduledExecutor();
+    coordinator = SimulatedLoneGroup.start(inSimulation.simulation(), directory, nanoTime::get);
+    ScheduledExecutorService idle = process.newScheduledPool("idle", 1);
     ReplicaMover moves =
         new ReplicaMover(coordinator, this::steer, server -> null, nanoTime::get, idle);
     GroupSplitter splits =
@@ -120,11 +86,8 @@ class BalanceStepExecutorTest {
             moves,
             splits,
             new ServerDrainer(coordinator, moves),
-            WallClock.SYSTEM,
+            process,
             thread);
-    while (coordinator.leaderTerm() == null) {
-      LockSupport.parkNanos(100_000);
-    }
     FormCluster.Builder form = FormCluster.newBuilder().setUuid("some");
     for (int group = 1; group <= GROUPS; group++) {
       form.addGroups(GroupInfo.newBuilder().setId(group).addAllServers(List.of(1, 2, 3)));
@@ -143,21 +106,11 @@ class BalanceStepExecutorTest {
   }
 
   private void change(CoordinatorChange.Builder change) throws Exception {
-    coordinator
-        .propose(Objects.requireNonNull(coordinator.leaderTerm()), change)
-        .get(60, TimeUnit.SECONDS);
+    process.join(coordinator.propose(Objects.requireNonNull(coordinator.leaderTerm()), change));
   }
 
   private static ServerInfo.Builder server(int id) {
     return ServerInfo.newBuilder().setId(id).setHost("host" + id).setPort(6700);
-  }
-
-  @AfterEach
-  void stop() {
-    jobs.close();
-    raft.close();
-    host.close();
-    resources.close();
   }
 
   private CompletableFuture<ReconfigureGroupReply> steer(
@@ -176,9 +129,9 @@ class BalanceStepExecutorTest {
     for (int second = 0; second < seconds; second++) {
       nanoTime.addAndGet(TimeUnit.SECONDS.toNanos(1));
       report();
-      thread.submit(() -> {}).get();
+      process.join(CompletableFuture.runAsync(() -> {}, thread));
       int before = asked.size();
-      thread.submit(jobs::tick).get();
+      process.join(CompletableFuture.runAsync(jobs::tick, thread));
       assertThat(asked.size() - before).isLessThanOrEqualTo(1);
     }
   }
@@ -218,8 +171,8 @@ class BalanceStepExecutorTest {
   }
 
   private BalanceReply ask(BalanceRequest.Builder request) throws Exception {
-    return jobs.handle(Objects.requireNonNull(coordinator.leaderTerm()), request.build())
-        .get(60, TimeUnit.SECONDS)
+    return process
+        .await(jobs.handle(Objects.requireNonNull(coordinator.leaderTerm()), request.build()))
         .getBalance();
   }
 

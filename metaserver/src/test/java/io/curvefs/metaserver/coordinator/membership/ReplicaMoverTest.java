@@ -6,9 +6,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
-import io.curvefs.metaserver.coordinator.LoneGroup;
+import io.curvefs.metaserver.coordinator.SimulatedLoneGroup;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
-import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.ChangeMembers;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
@@ -24,38 +23,36 @@ import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SnapshotTraffic;
 import io.curvefs.runtime.rpc.Deadline;
-import io.curvefs.runtime.time.Scheduler;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.simulation.InSimulation;
+import io.curvefs.runtime.simulation.SimulatedProcess;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.stream.IntStream;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The coordinator's side of moves, on a real log, with groups that do as the test says. */
-@Timeout(60)
+/** The coordinator's side of moves, on a simulated log, with groups that do as the test says. */
 class ReplicaMoverTest {
   @TempDir private Path directory;
+  @RegisterExtension final InSimulation inSimulation = new InSimulation();
 
+  private final SimulatedProcess process = inSimulation.simulation().driver();
   private final AtomicLong nanos = new AtomicLong();
-  private LoneGroup group;
   private Coordinator coordinator;
   private ReplicaMover moves;
 
   /** Why no server can be reached. */
-  private volatile String unreachable;
+  private String unreachable;
 
   /** What the leaders of all groups answer. */
-  private volatile Function<ChangeMembers, ReconfigureGroupReply.Builder> groups;
+  private Function<ChangeMembers, ReconfigureGroupReply.Builder> groups;
 
   private CompletableFuture<ReconfigureGroupReply> steer(
       RaftGroupId group, ReconfigureGroupRequest request, Deadline deadline) {
@@ -72,11 +69,7 @@ class ReplicaMoverTest {
 
   @BeforeEach
   void start() throws Exception {
-    coordinator =
-        new Coordinator(
-            LeasePeriods.DEFAULT.session(), Scheduler.SYSTEM, WallClock.SYSTEM, System::nanoTime);
-    group = new LoneGroup(directory, coordinator);
-    until(() -> coordinator.leaderTerm() != null);
+    coordinator = SimulatedLoneGroup.start(inSimulation.simulation(), directory, process::nanoTime);
     FormCluster.Builder form = FormCluster.newBuilder().setUuid("some");
     for (int group = 1; group <= 2; group++) {
       form.addGroups(GroupInfo.newBuilder().setId(group).addAllServers(List.of(1, 2, 3)));
@@ -94,7 +87,7 @@ class ReplicaMoverTest {
   }
 
   private void propose(CoordinatorChange.Builder change) {
-    assertThat(coordinator.propose(coordinator.leaderTerm(), change).join().getKind())
+    assertThat(process.join(coordinator.propose(coordinator.leaderTerm(), change)).getKind())
         .isEqualTo(CoordinatorOutcome.Kind.DONE);
   }
 
@@ -106,14 +99,8 @@ class ReplicaMoverTest {
             this::steer,
             server -> unreachable,
             nanos::get,
-            Executors.newSingleThreadScheduledExecutor());
+            process.newScheduledPool("moves", 1));
     moves.start();
-  }
-
-  @AfterEach
-  void stop() {
-    moves.close();
-    group.close();
   }
 
   /** The servers that are to get replicas have begun with them. */
@@ -124,18 +111,18 @@ class ReplicaMoverTest {
     coordinator.leaderTerm().reports().add(beat.build());
   }
 
-  private static void until(BooleanSupplier condition) {
+  private void until(BooleanSupplier condition) {
     while (!condition.getAsBoolean()) {
-      LockSupport.parkNanos(1_000_000);
+      process.pause(Duration.ofMillis(1));
     }
   }
 
   private ReplicaMove begin(int group, int from, int to) {
-    return moves
-        .handle(
-            coordinator.leaderTerm(),
-            MoveReplicaRequest.newBuilder().setGroup(group).setFrom(from).setTo(to).build())
-        .join()
+    return process
+        .join(
+            moves.handle(
+                coordinator.leaderTerm(),
+                MoveReplicaRequest.newBuilder().setGroup(group).setFrom(from).setTo(to).build()))
         .getMove();
   }
 

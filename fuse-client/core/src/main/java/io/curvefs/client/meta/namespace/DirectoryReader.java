@@ -66,6 +66,7 @@ final class DirectoryReader {
             .maximumSize(NAMES_ONLY_DIRECTORIES_MAX)
             .expireAfterAccess(Duration.ofMinutes(10))
             .ticker(reads.scheduler()::nanoTime)
+            .executor(Runnable::run)
             .build();
     this.sharedPages = new SharedPageRequests(reads.scheduler());
     this.cache = cache;

@@ -8,29 +8,29 @@ import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.cache.ListingState;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetadataReader;
-import io.curvefs.client.state.MountState;
-import io.curvefs.client.testing.Crowd;
 import io.curvefs.client.testing.LocalCluster;
-import io.curvefs.client.testing.LocalMount;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.runtime.simulation.InSimulation;
+import io.curvefs.simulation.ScriptedCluster;
+import io.curvefs.simulation.VfsMount;
 import java.io.IOException;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Lists a directory of two pages that another mount changes. */
-@Timeout(240)
+@Tag("extended")
 class LargeListingsTest {
   private static final int FILES = MetadataReader.LIST_PAGE + 256;
   private static final InodeId ROOT = InodeId.ROOT;
@@ -45,27 +45,28 @@ class LargeListingsTest {
           true,
           null);
 
-  private static LocalCluster cluster;
-  private static LocalMount writer;
+  @RegisterExtension final InSimulation inSimulation = new InSimulation();
 
-  @BeforeAll
-  static void createFiles(@TempDir Path directory) throws Exception {
-    cluster = LocalCluster.start(directory, 1, 1, LocalCluster.SHORT_COOLDOWN);
-    cluster.createFileSystem("fs");
-    writer = new LocalMount(cluster, "fs");
-    Crowd.make(
-        FILES,
-        i ->
-            writer
-                .vfs
-                .entries()
-                .make(OnLocalMount.CALLER, ROOT, name(i), FileType.REGULAR, 0644, 0));
-  }
+  private ScriptedCluster cluster;
+  private VfsMount writer;
 
-  @AfterAll
-  static void stop() throws IOException {
-    writer.close();
-    cluster.close();
+  @BeforeEach
+  void createFiles() throws Exception {
+    cluster = ScriptedCluster.form(inSimulation.simulation(), 1, 1, LocalCluster.SHORT_COOLDOWN);
+    writer = new VfsMount(cluster, MetaOptions.DEFAULTS);
+    CreateBatch.Builder batch = CreateBatch.newBuilder().setParent(ROOT.value());
+    for (int i = 0; i < FILES; i++) {
+      batch
+          .addEntriesBuilder()
+          .setName(name(i))
+          .getInodeBuilder()
+          .setType(FileType.REGULAR)
+          .setMode(0644);
+      if (batch.getEntriesCount() == 256) {
+        writer.namespace.batches().create(batch.build());
+        batch.clearEntries();
+      }
+    }
   }
 
   private static ByteString name(int number) {
@@ -85,7 +86,7 @@ class LargeListingsTest {
   }
 
   /** A client with default options that never gets a lease, because its session asks for none. */
-  private static NamespaceClient unleased() {
+  private NamespaceClient unleased() {
     return new NamespaceClient(writer.meta, LEASES);
   }
 
@@ -94,12 +95,20 @@ class LargeListingsTest {
     NamespaceClient client = unleased();
     List<ListingState> ranks = Stream.generate(client::beginListing).limit(8).toList();
     double before = writer.requests("LIST_DIRECTORY");
-    Crowd.make(
-        8,
-        rank -> {
-          assertThat(list(client, ranks.get(rank))).hasSize(FILES);
-          client.child(ROOT, name(rank));
-        });
+    List<CompletableFuture<InodeId>> ends = new ArrayList<>();
+    for (ListingState rank : ranks) {
+      ByteString own = name(ends.size());
+      ends.add(
+          cluster.start(
+              cluster.simulation.driver(),
+              () -> {
+                assertThat(list(client, rank)).hasSize(FILES);
+                return client.child(ROOT, own);
+              }));
+    }
+    for (CompletableFuture<InodeId> end : ends) {
+      cluster.await(end);
+    }
     assertThat(writer.requests("LIST_DIRECTORY") - before).isEqualTo(2);
     assertThat(list(client, client.beginListing())).allMatch(entry -> entry.getInode().isEmpty());
   }
@@ -122,27 +131,23 @@ class LargeListingsTest {
 
   @Test
   void stats_after_a_listing_without_attributes_are_fetched_by_page() throws Exception {
-    try (LocalMount mount = new LocalMount(cluster, "fs", LEASES, MountState.inMemory())) {
-      NamespaceClient client = mount.namespace;
-      WritebackFixture.awaitThat(
-          "a lease", () -> client.leasedAttributes(client.freshAttributes(ROOT).id()) != null);
-      WritebackFixture.awaitThat(
-          "a listing within the cooldown",
-          () -> {
-            client.invalidateAll();
-            writer.namespace.setAttributes(
-                SetAttributes.newBuilder().setInode(ROOT.value()).setMode(0755));
-            return list(client, client.beginListing()).get(0).getInode().isEmpty();
-          });
-      double before = requests(mount);
-      for (int i = 0; i < FILES; i++) {
-        assertThat(mount.vfs.paths().lookup(ROOT, name(i)).mode()).isEqualTo(0644);
-      }
-      assertThat(requests(mount) - before).isLessThan(40);
+    VfsMount mount = new VfsMount(cluster, LEASES);
+    NamespaceClient client = mount.namespace;
+    cluster.until(
+        "a lease", () -> client.leasedAttributes(client.freshAttributes(ROOT).id()) != null);
+    client.invalidateAll();
+    writer.namespace.setAttributes(SetAttributes.newBuilder().setInode(ROOT.value()).setMode(0755));
+    assertThat(list(client, client.beginListing()).get(0).getInode().isEmpty())
+        .as("a listing within the cooldown has no attributes")
+        .isTrue();
+    double before = requests(mount);
+    for (int i = 0; i < FILES; i++) {
+      assertThat(mount.vfs.paths().lookup(ROOT, name(i)).mode()).isEqualTo(0644);
     }
+    assertThat(requests(mount) - before).isLessThan(40);
   }
 
-  private static double requests(LocalMount mount) {
-    return Stream.of("LOOKUP", "GET_INODES", "LIST_DIRECTORY").mapToDouble(mount::requests).sum();
+  private static double requests(VfsMount mount) {
+    return mount.requests("LOOKUP", "GET_INODES", "LIST_DIRECTORY");
   }
 }

@@ -6,15 +6,13 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.cache.MetadataCache;
-import io.curvefs.client.meta.namespace.CacheRevalidator.Segment;
 import io.curvefs.client.meta.session.MetaClient;
-import io.curvefs.client.testing.LocalCluster;
+import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.InodeRanges;
 import io.curvefs.id.RaftGroupId;
-import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
@@ -27,11 +25,14 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.runtime.simulation.InSimulation;
+import io.curvefs.runtime.simulation.SimulatedProcess;
+import io.curvefs.simulation.ScriptedCluster;
+import io.curvefs.simulation.SimulatedMount;
 import io.curvefs.testing.TestSeed;
 import io.micrometer.core.instrument.Counter;
-import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -41,28 +42,23 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Random;
 import java.util.concurrent.Callable;
-import java.util.function.LongUnaryOperator;
 import org.jspecify.annotations.Nullable;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** A mount that has lost its leases keeps what is unchanged, and sees everything that changed. */
-@Timeout(180)
+@Tag("extended")
 class RevalidationTest {
   private static final Duration NONE = Duration.ZERO;
   private static final MetaOptions LEASES_ONLY =
       new MetaOptions(NONE, NONE, NONE, NONE, Duration.ofMinutes(1), 100_000, true, null);
 
-  private static LocalCluster cluster;
-  private static int fileSystems;
+  @RegisterExtension final InSimulation inSimulation = new InSimulation();
 
-  private final SimpleMeterRegistry registry = new SimpleMeterRegistry();
+  private ScriptedCluster cluster;
+  private MeterRegistry registry;
   private final Random random = new Random(TestSeed.get());
   private final Map<Name, File> model = new HashMap<>();
   private MetaClient meta;
@@ -79,25 +75,20 @@ class RevalidationTest {
 
   private record File(InodeId id, int mode, List<Extent> extents) {}
 
-  @BeforeAll
-  static void startCluster(@TempDir Path directory) throws IOException {
-    cluster =
-        LocalCluster.start(
-            directory, 1, 2, LeasePeriods.DEFAULT.withCooldown(Duration.ofMillis(1)));
-  }
-
-  @AfterAll
-  static void stopCluster() {
-    cluster.close();
-  }
-
   @BeforeEach
   void connect() throws Exception {
-    String fileSystem = "fs" + ++fileSystems;
-    cluster.createFileSystem(fileSystem);
-    meta = cluster.connect(fileSystem, LEASES_ONLY, registry);
+    cluster =
+        ScriptedCluster.form(
+            inSimulation.simulation(),
+            1,
+            2,
+            LeasePeriods.DEFAULT.withCooldown(Duration.ofMillis(1)));
+    SimulatedProcess driver = cluster.simulation.driver();
+    SimulatedMount mount = cluster.mount(LEASES_ONLY, MountState.inMemory());
+    meta = mount.meta();
+    registry = mount.registry();
     MetadataCache cache =
-        new MetadataCache(LEASES_ONLY, meta.leases(), System::nanoTime, meta.scheduler());
+        new MetadataCache(LEASES_ONLY, meta.leases(), driver::nanoTime, meta.scheduler());
     meta.addLeaseListener(
         (inode, isRecall) -> {
           if (!isDisconnected) {
@@ -105,7 +96,7 @@ class RevalidationTest {
           }
         });
     reader = new NamespaceClient(meta, LEASES_ONLY, cache);
-    writerMeta = cluster.connect(fileSystem);
+    writerMeta = cluster.mount(MetaOptions.DEFAULTS, MountState.inMemory()).meta();
     writer = new NamespaceClient(writerMeta, MetaOptions.DEFAULTS);
     for (RaftGroupId group : meta.groups()) {
       meta.use(group);
@@ -113,14 +104,7 @@ class RevalidationTest {
     }
   }
 
-  @AfterEach
-  void disconnect() {
-    meta.close();
-    writerMeta.close();
-  }
-
   @Test
-  @Tag("extended")
   void an_epoch_after_a_leader_change_costs_under_a_hundredth_of_a_cold_one() throws Exception {
     List<InodeId> directories = directories(6);
     List<Name> names = names(directories, 1010);
@@ -132,9 +116,7 @@ class RevalidationTest {
 
     Map<RaftGroupId, Long> before = new HashMap<>();
     meta.groups().forEach(group -> before.put(group, meta.leases().stamp(group).lease()));
-    ServerId server = cluster.running().get(0);
-    cluster.stop(server);
-    cluster.start(server);
+    cluster.restart();
     for (Map.Entry<RaftGroupId, Long> old : before.entrySet()) {
       await(
           () ->
@@ -151,7 +133,6 @@ class RevalidationTest {
   }
 
   @Test
-  @Tag("extended")
   void every_change_during_a_lost_lease_is_seen() throws Exception {
     List<InodeId> directories = directories(8);
     List<Name> names = names(directories, 8);
@@ -177,7 +158,6 @@ class RevalidationTest {
   }
 
   @Test
-  @Tag("extended")
   void a_call_waits_for_one_request_although_its_group_needs_several() throws Exception {
     List<InodeId> sample = new ArrayList<>();
     for (InodeId directory : directories(400)) {
@@ -399,25 +379,7 @@ class RevalidationTest {
     return ByteString.copyFromUtf8("n" + number);
   }
 
-  /** Bounded by the timeout of the class. */
-  private static void await(Callable<Boolean> condition) throws Exception {
-    while (!condition.call()) {
-      Thread.sleep(10);
-    }
-  }
-
-  @Test
-  void partitions_share_a_segment_whether_they_were_numbered_from_their_base_or_their_start() {
-    RaftGroupId group = new RaftGroupId(1);
-    for (LongUnaryOperator origin :
-        List.<LongUnaryOperator>of(
-            partition -> InodeId.baseOf((int) partition),
-            partition -> partition << InodeId.PARTITION_SHIFT)) {
-      Segment segment = Segment.of(group, new InodeId(origin.applyAsLong(3) + 70_000));
-
-      assertThat(segment.startIn(5)).isEqualTo(origin.applyAsLong(5) + 65_536);
-      assertThat(segment.contains(new InodeId(origin.applyAsLong(5) + 70_000))).isTrue();
-      assertThat(segment.contains(new InodeId(origin.applyAsLong(5) + 1))).isFalse();
-    }
+  private void await(Callable<Boolean> condition) throws Exception {
+    cluster.until("the reader has its leases", condition);
   }
 }

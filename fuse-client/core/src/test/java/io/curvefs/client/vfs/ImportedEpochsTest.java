@@ -4,20 +4,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.testing.Crowd;
 import io.curvefs.client.testing.ImportedDataset;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.id.InodeId;
-import io.curvefs.proto.FileType;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.Collections;
 import java.util.List;
-import java.util.Random;
 import java.util.function.UnaryOperator;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
@@ -27,49 +22,21 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Counts the metadata requests of shuffled epochs under leases, with the default timeouts. */
+/**
+ * Counts the metadata requests of epochs over imported files under leases, with the default
+ * timeouts.
+ */
 @Timeout(240)
 @Tag("extended")
-class ShuffledEpochsTest {
-  private static final CallerIdentity CALLER = new CallerIdentity(0, 0);
-  private static final int FILES = 2_000;
-  private static final int CLASSES = 4;
-
-  /** Few files have data, because uploads would take most of the test's time. */
-  private static final int FILES_PER_UPLOAD = 25;
-
+class ImportedEpochsTest {
   private static final int IMPORTED_FILES = 200;
 
   private static LocalCluster cluster;
   private static ImportedDataset dataset;
 
-  private final Random random = new Random(1);
-
   @BeforeAll
   static void writeDataset(@TempDir Path directory) throws Exception {
     cluster = LocalCluster.start(directory, 1, 1, LocalCluster.SHORT_COOLDOWN);
-    cluster.createFileSystem("fs");
-    try (LocalMount writer = new LocalMount(cluster, "fs")) {
-      Vfs vfs = writer.vfs;
-      List<InodeId> classes = new ArrayList<>();
-      for (int i = 0; i < CLASSES; i++) {
-        classes.add(
-            vfs.entries().make(CALLER, vfs.root(), name(i), FileType.DIRECTORY, 0755, 0).id());
-      }
-      Crowd.make(
-          FILES,
-          file -> {
-            long handle =
-                vfs.handles()
-                    .createOpen(CALLER, classes.get(file % CLASSES), name(file), 0644)
-                    .handle();
-            if (file % FILES_PER_UPLOAD == 0) {
-              vfs.writes().write(handle, 0, name(file).asReadOnlyByteBuffer());
-              vfs.writes().flush(handle);
-            }
-            vfs.handles().release(handle);
-          });
-    }
     cluster.createFileSystem("imported");
     dataset = new ImportedDataset(cluster, "imported");
     dataset.addAll(
@@ -124,35 +91,6 @@ class ShuffledEpochsTest {
         .sum();
   }
 
-  /** Opens and reads all files as the kernel would, and returns the requests for each. */
-  private List<Integer> epoch(LocalMount mount) throws IOException {
-    Vfs vfs = mount.vfs;
-    List<Integer> files = new ArrayList<>(IntStream.range(0, FILES).boxed().toList());
-    Collections.shuffle(files, random);
-    List<Integer> costs = new ArrayList<>();
-    for (int file : files) {
-      double before = requests(mount);
-      InodeId inode = lookUp(vfs, lookUp(vfs, vfs.root(), name(file % CLASSES)), name(file));
-      long handle = vfs.handles().open(inode, OpenMode.READ).handle();
-      ByteBuffer data = ByteBuffer.allocate(100);
-      vfs.reads().read(handle, 0, data);
-      vfs.handles().release(handle);
-      assertThat(ByteString.copyFrom(data.flip()))
-          .isEqualTo(file % FILES_PER_UPLOAD == 0 ? name(file) : ByteString.EMPTY);
-      costs.add((int) (requests(mount) - before));
-    }
-    return costs;
-  }
-
-  @Test
-  void the_second_epoch_over_a_dataset_that_fits_sends_no_request() throws Exception {
-    try (LocalMount mount = mount("fs", 2 * FILES)) {
-      assertThat(epoch(mount).stream().mapToInt(cost -> cost).sum()).isLessThan(FILES / 5);
-      Thread.sleep(1_100); // only leases may serve the next epoch
-      assertThat(epoch(mount)).containsOnly(0);
-    }
-  }
-
   private static void readImportedFiles(Vfs vfs) throws IOException {
     for (int file = 0; file < IMPORTED_FILES; file++) {
       long handle = vfs.handles().open(lookUp(vfs, vfs.root(), name(file)), OpenMode.READ).handle();
@@ -166,7 +104,7 @@ class ShuffledEpochsTest {
   @Test
   void the_second_epoch_over_imported_files_finds_their_objects_without_a_request()
       throws Exception {
-    try (LocalMount mount = mount("imported", FILES)) {
+    try (LocalMount mount = mount("imported", 10 * IMPORTED_FILES)) {
       readImportedFiles(mount.vfs);
       Thread.sleep(1_100); // only leases may serve the next epoch
       mount.dropBlocks();
@@ -174,23 +112,6 @@ class ShuffledEpochsTest {
       readImportedFiles(mount.vfs);
       assertThat(requests(mount)).isEqualTo(before);
       assertThat(mount.cacheStatistics().sourceLoads()).isEqualTo(2 * IMPORTED_FILES);
-    }
-  }
-
-  @Test
-  void a_miss_in_a_dataset_that_does_not_fit_costs_one_request_and_no_prefetch() throws Exception {
-    int knownFiles = FILES * 2 / 5;
-    try (LocalMount mount = mount("fs", knownFiles)) {
-      epoch(mount);
-      epoch(mount);
-      double prefetches = mount.requests("GET_FILES") + mount.requests("LIST_DIRECTORY");
-      for (int i = 0; i < 2; i++) {
-        List<Integer> costs = epoch(mount);
-        assertThat(costs).containsOnly(0, 1);
-        assertThat(Collections.frequency(costs, 0)).isGreaterThan(knownFiles * 9 / 10);
-      }
-      assertThat(mount.requests("GET_FILES") + mount.requests("LIST_DIRECTORY"))
-          .isEqualTo(prefetches);
     }
   }
 }

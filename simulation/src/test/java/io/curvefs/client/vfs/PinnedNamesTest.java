@@ -12,52 +12,47 @@ import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.testing.LocalCluster;
-import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.proto.BalanceRequest;
-import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.simulation.InSimulation;
+import io.curvefs.simulation.ScriptedCluster;
+import io.curvefs.simulation.VfsMount;
 import java.io.IOException;
-import java.nio.file.Path;
 import java.time.Duration;
-import java.time.Instant;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.concurrent.FutureTask;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** No change to a name returns while the kernel of another mount may cache that name. */
-@Timeout(120)
 @Tag("extended")
 class PinnedNamesTest {
   private static final Duration SECOND = Duration.ofSeconds(1);
   private static final MetaOptions DEFAULTS = options(1, 1, 0, true);
   private static final InodeId ROOT = InodeId.ROOT;
-  private static LocalCluster cluster;
-  private static int number;
-  private String fileSystem;
-  private LocalMount reader;
+
+  @RegisterExtension final InSimulation inSimulation = new InSimulation();
+
+  private ScriptedCluster cluster;
+  private int number;
+  private VfsMount reader;
 
   /** Has no leases, like a command. */
-  private LocalMount writer;
+  private VfsMount writer;
 
   private static MetaOptions options(int attributes, int entries, int opens, boolean leases) {
     return new MetaOptions(
@@ -71,47 +66,15 @@ class PinnedNamesTest {
         null);
   }
 
-  @BeforeAll
-  static void start(@TempDir Path directory) throws Exception {
-    cluster = LocalCluster.start(directory, 3, 2, LocalCluster.SHORT_COOLDOWN);
-    // A new leader makes the next removal wait for all names, which these tests would count.
-    Instant end = Instant.now().plusSeconds(60);
-    while (!tryPause()) {
-      assertThat(Instant.now()).isBefore(end);
-      Thread.sleep(20);
-    }
-  }
-
-  /** Returns false until every server has reported its version. */
-  private static boolean tryPause() throws IOException {
-    try {
-      cluster.coordinate(
-          CoordinateRequest.newBuilder()
-              .setBalance(BalanceRequest.newBuilder().setKind(BalanceRequest.Kind.PAUSE)));
-      return true;
-    } catch (ErrorCodeException e) {
-      assertThat(e.errorCode()).isEqualTo(ErrorCode.WRONG_STATE);
-      return false;
-    }
-  }
-
-  @AfterAll
-  static void stop() {
-    cluster.close();
-  }
-
   @BeforeEach
-  void mount() throws IOException {
-    fileSystem = "fs" + ++number;
-    cluster.createFileSystem(fileSystem);
-    reader = new LocalMount(cluster, fileSystem, DEFAULTS, MountState.inMemory());
-    writer = new LocalMount(cluster, fileSystem);
+  void mount() throws Exception {
+    cluster = ScriptedCluster.form(inSimulation.simulation(), 3, 2, LocalCluster.SHORT_COOLDOWN);
+    reader = new VfsMount(cluster, DEFAULTS);
+    writer = new VfsMount(cluster, MetaOptions.DEFAULTS);
   }
 
-  @AfterEach
-  void unmount() throws IOException {
-    reader.close();
-    writer.close();
+  private long now() {
+    return cluster.simulation.nanos();
   }
 
   private Attributes make(InodeId parent, String entry, FileType type) throws IOException {
@@ -132,7 +95,7 @@ class PinnedNamesTest {
   }
 
   /** Looks a name up as the kernel does, some seconds after the last change of its directory. */
-  private static Duration timeout(LocalMount mount, String entry, int seconds) throws IOException {
+  private static Duration timeout(VfsMount mount, String entry, int seconds) throws IOException {
     Timestamp now =
         Timestamp.newBuilder()
             .setSeconds(mount.vfs.attributes().get(ROOT).ctimeSeconds() + seconds)
@@ -144,10 +107,10 @@ class PinnedNamesTest {
   /** Gives names to the reader's kernel, and returns the time until which it caches them. */
   private long pin(String... entries) throws Exception {
     AtomicLong start = new AtomicLong();
-    WritebackFixture.awaitThat(
+    cluster.until(
         "a timeout for each name",
         () -> {
-          start.set(System.nanoTime());
+          start.set(now());
           boolean all = true;
           for (String entry : entries) {
             all &= timeout(reader, entry, 60).equals(SECOND);
@@ -180,20 +143,20 @@ class PinnedNamesTest {
             () -> writer.vfs.entries().removeDirectory(ROOT, name(removed)),
             moved,
             () -> renames.rename(ROOT, name(moved), target, name(moved)));
-    long expiry = pin(changes.keySet().toArray(String[]::new));
-    Map<String, FutureTask<Long>> returned = new HashMap<>();
-    changes.forEach(
-        (entry, change) ->
-            returned.put(
-                entry,
-                new FutureTask<>(
-                    () -> {
-                      change.run();
-                      return System.nanoTime();
-                    })));
-    returned.values().forEach(task -> new Thread(task).start());
+    long expiry = pin(changes.keySet().stream().sorted().toArray(String[]::new));
+    Map<String, CompletableFuture<Long>> returned = new TreeMap<>();
+    for (String entry : new TreeSet<>(changes.keySet())) {
+      returned.put(
+          entry,
+          cluster.start(
+              cluster.simulation.driver(),
+              () -> {
+                changes.get(entry).run();
+                return now();
+              }));
+    }
     for (String entry : changes.keySet()) {
-      assertThat(returned.get(entry).get()).as(entry).isGreaterThan(expiry);
+      assertThat(cluster.await(returned.get(entry))).as(entry).isGreaterThan(expiry);
     }
     assertThat(refusal(() -> reader.vfs.paths().lookup(ROOT, name("renamed"))))
         .isEqualTo(ErrorCode.ENOENT);
@@ -201,7 +164,7 @@ class PinnedNamesTest {
   }
 
   /** Looks a file up in a directory that counts as unchanged, and returns whether it is pinned. */
-  private static boolean pins(LocalMount mount, InodeId directory) throws IOException {
+  private static boolean pins(VfsMount mount, InodeId directory) throws IOException {
     Timestamp later =
         Timestamp.newBuilder()
             .setSeconds(mount.vfs.attributes().get(directory).ctimeSeconds() + 60)
@@ -221,25 +184,23 @@ class PinnedNamesTest {
     }
     InodeId kept = make(ROOT, "kept", FileType.DIRECTORY).id();
     InodeId changed = make(kept, "data", FileType.REGULAR).id();
-    try (LocalMount second = new LocalMount(cluster, fileSystem, DEFAULTS, MountState.inMemory())) {
-      WritebackFixture.awaitThat("a pinned name", () -> pins(reader, kept));
-      writer.vfs.attributes().set(SetAttributes.newBuilder().setInode(changed.value()).setMode(0));
-      assertThat(reader.namespace.pinName(ROOT, name("kept"), kept, () -> {}))
-          .as("pinning after a change that removes no name")
-          .isTrue();
-      for (InodeId shard : shards) {
-        WritebackFixture.awaitThat(
-            "pinned names", () -> pins(reader, shard) && pins(second, shard));
-      }
-
-      double before = cluster.nameWaits();
-      for (InodeId shard : shards) {
-        pins(reader, shard);
-        pins(second, shard);
-        writer.vfs.entries().unlink(shard, name("data"));
-      }
-      assertThat(cluster.nameWaits() - before).isLessThanOrEqualTo(1);
+    VfsMount second = new VfsMount(cluster, DEFAULTS);
+    cluster.until("a pinned name", () -> pins(reader, kept));
+    writer.vfs.attributes().set(SetAttributes.newBuilder().setInode(changed.value()).setMode(0));
+    assertThat(reader.namespace.pinName(ROOT, name("kept"), kept, () -> {}))
+        .as("pinning after a change that removes no name")
+        .isTrue();
+    for (InodeId shard : shards) {
+      cluster.until("pinned names", () -> pins(reader, shard) && pins(second, shard));
     }
+
+    double before = cluster.nameWaits();
+    for (InodeId shard : shards) {
+      pins(reader, shard);
+      pins(second, shard);
+      writer.vfs.entries().unlink(shard, name("data"));
+    }
+    assertThat(cluster.nameWaits() - before).isEqualTo(1);
   }
 
   @Test
@@ -249,7 +210,7 @@ class PinnedNamesTest {
     make(run, "next", FileType.REGULAR);
     InodeId dataset = make(ROOT, "dataset", FileType.DIRECTORY).id();
     make(dataset, "data", FileType.REGULAR);
-    WritebackFixture.awaitThat("pinned names", () -> pins(reader, run) && pins(reader, dataset));
+    cluster.until("pinned names", () -> pins(reader, run) && pins(reader, dataset));
 
     writer.vfs.entries().rename(run, name("next"), run, name("data"));
 
@@ -273,37 +234,29 @@ class PinnedNamesTest {
   @Test
   void other_files_are_opened_from_the_cache_while_a_rename_waits() throws Exception {
     InodeId sample = make(ROOT, "sample", FileType.REGULAR).id();
-    try (LocalMount loader = new LocalMount(cluster, fileSystem, DEFAULTS, MountState.inMemory())) {
-      // Repeated, because a starved mount can lose its lease.
-      WritebackFixture.awaitThat(
-          "a waiting rename without an open request",
-          () -> {
-            String entry = "checkpoint" + ++number;
-            make(ROOT, entry, FileType.REGULAR);
-            pin(entry);
-            loader.vfs.paths().lookup(ROOT, name(entry));
-            WritebackFixture.awaitThat("a cached open", () -> opensFromCache(loader, sample));
-            double waits = cluster.nameWaits();
-            FutureTask<Boolean> rename =
-                new FutureTask<>(
-                    () -> {
-                      loader.vfs.entries().rename(ROOT, name(entry), ROOT, name(entry + ".old"));
-                      return cluster.nameWaits() > waits;
-                    });
-            new Thread(rename).start();
-            AtomicLong misses = new AtomicLong();
-            WritebackFixture.awaitThat(
-                "the rename",
-                () -> {
-                  misses.addAndGet(opensFromCache(loader, sample) ? 0 : 1);
-                  return rename.isDone();
-                });
-            return rename.get() && misses.get() == 0;
-          });
+    VfsMount loader = new VfsMount(cluster, DEFAULTS);
+    make(ROOT, "checkpoint", FileType.REGULAR);
+    cluster.until("a cached open", () -> opensFromCache(loader, sample));
+    pin("checkpoint");
+    loader.vfs.paths().lookup(ROOT, name("checkpoint"));
+    double waits = cluster.nameWaits();
+
+    CompletableFuture<Boolean> rename =
+        cluster.start(
+            cluster.simulation.driver(),
+            () -> {
+              loader.vfs.entries().rename(ROOT, name("checkpoint"), ROOT, name("checkpoint.old"));
+              return cluster.nameWaits() > waits;
+            });
+    while (!rename.isDone()) {
+      assertThat(opensFromCache(loader, sample)).isTrue();
+      cluster.pause(Duration.ofMillis(10));
     }
+
+    assertThat(cluster.await(rename)).as("the rename has waited").isTrue();
   }
 
-  private static boolean opensFromCache(LocalMount mount, InodeId file) throws IOException {
+  private static boolean opensFromCache(VfsMount mount, InodeId file) throws IOException {
     double before = mount.requests("OPEN");
     mount.namespace.openCached(file);
     mount.namespace.close(file);
@@ -333,7 +286,7 @@ class PinnedNamesTest {
     reader.vfs.entries().rename(ROOT, name("file"), ROOT, name("moved"));
     writer.vfs.attributes().set(SetAttributes.newBuilder().setInode(file.value()).setMode(0600));
     writer.vfs.entries().unlink(ROOT, name("moved"));
-    assertThat(System.nanoTime()).isGreaterThan(expiry);
+    assertThat(now()).isGreaterThan(expiry);
   }
 
   @Test
@@ -342,19 +295,20 @@ class PinnedNamesTest {
     long expiry = pin("file");
     MountState left = reader.vfs.state().afterCrash();
     reader.meta.detach();
-    reader.crash();
-    reader = new LocalMount(cluster, fileSystem, DEFAULTS, left);
+    reader.meta.close();
+    reader = new VfsMount(cluster, DEFAULTS, left);
     writer.vfs.entries().unlink(ROOT, name("file"));
-    assertThat(System.nanoTime()).isGreaterThan(expiry);
+    assertThat(now()).isGreaterThan(expiry);
   }
 
   @Test
   void a_new_leader_waits_for_the_names_of_earlier_terms() throws Exception {
     make(ROOT, "file", FileType.REGULAR);
     long expiry = pin("file");
-    cluster.running().forEach(server -> cluster.server(server).transferLeadership());
+    cluster.transferLeadership(reader.meta.groupOf(ROOT));
+    assertThat(now()).isLessThan(expiry);
     writer.vfs.entries().unlink(ROOT, name("file"));
-    assertThat(System.nanoTime()).isGreaterThan(expiry);
+    assertThat(now()).isGreaterThan(expiry);
   }
 
   @Test
@@ -375,16 +329,16 @@ class PinnedNamesTest {
       assertThat(timeout(reader, "foreign", 0)).isZero();
     }
     AtomicLong start = new AtomicLong();
-    WritebackFixture.awaitThat(
+    cluster.until(
         "a timeout",
         () -> {
-          start.set(System.nanoTime());
+          start.set(now());
           return timeout(reader, "own", 0).equals(SECOND);
         });
     assertThat(timeout(reader, "foreign", 0)).isZero();
 
     writer.vfs.entries().rename(ROOT, name("own"), ROOT, name("moved"));
-    assertThat(System.nanoTime()).isGreaterThan(start.get() + SECOND.toNanos());
+    assertThat(now()).isGreaterThan(start.get() + SECOND.toNanos());
   }
 
   /** Looks a name up just after its directory has changed, and returns whether it is pinned. */
@@ -423,7 +377,7 @@ class PinnedNamesTest {
   }
 
   private void awaitLease(InodeId inode) throws Exception {
-    WritebackFixture.awaitThat(
+    cluster.until(
         "a lease",
         () ->
             reader.namespace.leasedAttributes(reader.namespace.freshAttributes(inode).id())
@@ -448,10 +402,10 @@ class PinnedNamesTest {
     makeFiles(second, 6);
     assertThat(pinnedByListing(first)).isZero();
     AtomicLong start = new AtomicLong();
-    WritebackFixture.awaitThat(
+    cluster.until(
         "pinned names",
         () -> {
-          start.set(System.nanoTime());
+          start.set(now());
           return pinnedByScan(second, 6) == 6
               && pinnedByScan(first, 6) == 6
               && pinnedByListing(first) == 6;
@@ -460,15 +414,13 @@ class PinnedNamesTest {
 
     writer.vfs.entries().unlink(first, name("f5"));
 
-    assertThat(System.nanoTime()).isGreaterThan(start.get() + SECOND.toNanos());
+    assertThat(now()).isGreaterThan(start.get() + SECOND.toNanos());
     assertThat(refusal(() -> looksUp(first, "f5"))).isEqualTo(ErrorCode.ENOENT);
-    // A starved writer can come after the pins have expired, and is then not delayed at all.
-    boolean wasDelayed = cluster.nameWaits() > before;
-    // The pins are counted instead of the waits, which a new leader of the group adds to.
-    for (int left = 5; left > 0 && wasDelayed; left--) {
+    for (int left = 5; left > 0; left--) {
       assertThat(pinnedByScan(second, left)).isZero();
       writer.vfs.entries().unlink(second, name("f" + (left - 1)));
     }
+    assertThat(cluster.nameWaits() - before).isEqualTo(1);
   }
 
   /** Each job may have a new private directory, so each would wait otherwise. */
@@ -479,22 +431,16 @@ class PinnedNamesTest {
     KernelNameTracker tracker = reader.meta.kernelNames();
     InodeId job = make(ROOT, "job", FileType.DIRECTORY).id();
     double before = cluster.nameWaits();
-    // Repeated, because a starved writer can come after the pin has expired. The count of waits
-    // cannot end the loop, because a new leader of the group adds to it.
-    WritebackFixture.awaitThat(
-        "a pause of private pins",
-        () -> {
-          String entry = "status" + ++number;
-          make(ROOT, entry, FileType.REGULAR);
-          make(ROOT, entry + ".new", FileType.REGULAR);
-          pin(entry);
-          if (isReuse) {
-            reader.vfs.entries().unlink(ROOT, name(entry));
-          }
-          writer.vfs.entries().rename(ROOT, name(entry + ".new"), ROOT, name(entry));
-          return !tracker.addPrivate(job);
-        });
+    make(ROOT, "status", FileType.REGULAR);
+    make(ROOT, "status.new", FileType.REGULAR);
+    pin("status");
 
+    if (isReuse) {
+      reader.vfs.entries().unlink(ROOT, name("status"));
+    }
+    writer.vfs.entries().rename(ROOT, name("status.new"), ROOT, name("status"));
+
+    assertThat(tracker.addPrivate(job)).as("private pins").isFalse();
     assertThat(cluster.nameWaits()).as("delayed changes").isGreaterThan(before);
     assertThat(tracker.add(job)).as("pins in quiet directories").isTrue();
   }
@@ -556,7 +502,7 @@ class PinnedNamesTest {
   @Test
   void an_old_subdirectory_is_pinned_while_its_parent_keeps_changing() throws Exception {
     String dataset = directoryInAnotherGroup();
-    WritebackFixture.awaitThat(
+    cluster.until(
         "a timeout",
         () -> {
           writer
@@ -581,18 +527,12 @@ class PinnedNamesTest {
       throws Exception {
     make(ROOT, "file", FileType.REGULAR);
     make(ROOT, "directory", FileType.DIRECTORY);
-    try (LocalMount mount =
-        new LocalMount(
-            cluster,
-            fileSystem,
-            options(attributes, entries, opens, leases),
-            MountState.inMemory())) {
-      assertThat(timeout(mount, "file", 0)).hasSeconds(fileSeconds);
-      assertThat(timeout(mount, "directory", 0)).hasSeconds(directorySeconds);
-      writer.vfs.entries().rename(ROOT, name("file"), ROOT, name("moved"));
-      if (fileSeconds == 0) {
-        assertThat(refusal(() -> timeout(mount, "file", 0))).isEqualTo(ErrorCode.ENOENT);
-      }
+    VfsMount mount = new VfsMount(cluster, options(attributes, entries, opens, leases));
+    assertThat(timeout(mount, "file", 0)).hasSeconds(fileSeconds);
+    assertThat(timeout(mount, "directory", 0)).hasSeconds(directorySeconds);
+    writer.vfs.entries().rename(ROOT, name("file"), ROOT, name("moved"));
+    if (fileSeconds == 0) {
+      assertThat(refusal(() -> timeout(mount, "file", 0))).isEqualTo(ErrorCode.ENOENT);
     }
   }
 }
