@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.admin.cluster.BalanceSummary;
 import io.curvefs.cli.inspect.InspectionFixture;
-import io.curvefs.cli.inspect.InspectionFixture.Said;
 import io.curvefs.client.cli.Curvefs;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
@@ -41,7 +40,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
 
-/** Three metaservers whose leaders move. */
+/** The commands, against real metaservers. The simulation tests what a run achieves. */
 @Timeout(120)
 @Tag("extended")
 class BalanceCommandTest {
@@ -72,53 +71,20 @@ class BalanceCommandTest {
         Stream.concat(command, Stream.of("--meta", servers())).toArray(String[]::new));
   }
 
-  private static BalanceReply show() throws IOException {
-    return cluster
-        .coordinate(CoordinateRequest.newBuilder().setBalance(BalanceRequest.getDefaultInstance()))
-        .getBalance();
-  }
-
-  private static List<Integer> leads() throws IOException {
-    return show().getServersList().stream().map(ServerBalance::getLeaders).toList();
-  }
-
-  private static boolean allHaveLeaders(BalanceReply reply) {
-    return reply.getGroupsList().stream().allMatch(group -> group.getLeader() != 0);
-  }
-
-  private static void awaitLeaders() throws IOException, InterruptedException {
-    while (!allHaveLeaders(show())) {
-      Thread.sleep(100);
-    }
-  }
-
   @Test
-  void a_server_leads_nothing_when_it_ends_and_its_part_again_after_a_run() throws Exception {
+  void a_stopped_server_is_reported_until_it_returns() throws Exception {
     ServerId first = new ServerId(1);
-    while (leads().get(0) == 0) { // which one wins the first elections is chance
-      balance("lead", "1", "--on", "1");
-    }
     cluster.server(first).transferLeadership();
-    assertThat(ledBy(first)).isEmpty();
     cluster.stop(first);
     assertThat(Curvefs.run("cluster", "--meta", servers())).as("one is down").isEqualTo(1);
     cluster.start(first);
-    cluster.awaitGroups();
 
-    BalanceReply after;
-    do { // a run leaves out the groups that are holding an election
-      awaitLeaders();
-      assertThat(balance("run", "--wait")).isZero();
-      after = show();
-    } while (!allHaveLeaders(after) || after.getServers(0).getLeaders() == 0);
-    assertThat(after.getServersList()).allMatch(server -> server.getLeaders() > 0);
-    assertThat(after.getPlannedList()).isEmpty();
-    assertThat(balance("status")).isZero();
-    assertThat(balance("plan", "--json")).isZero();
-    assertThat(balance("history")).isZero();
     while (Curvefs.run("cluster", "--meta", servers()) != 0) {
       Thread.sleep(100); // a server that takes a second to respond is reported as down
     }
+    assertThat(balance("status")).isZero();
+    assertThat(balance("plan", "--json")).isZero();
+    assertThat(balance("history")).isZero();
   }
 
   private static String summary(BalanceReply reply) {
@@ -244,6 +210,7 @@ class BalanceCommandTest {
         CoordinateRequest.newBuilder().setBalance(BalanceRequest.getDefaultInstance());
     try (LocalCluster grown = LocalCluster.start(data, 3, 1)) {
       grown.createFileSystem("train");
+      grown.resumeBalancing();
       grown.join(new ServerId(4));
       grown.awaitHeartbeat(new ServerId(4));
       BalanceReply before = grown.coordinate(show).getBalance();
@@ -277,13 +244,14 @@ class BalanceCommandTest {
   }
 
   @Test
-  @Timeout(300)
-  void a_run_spreads_the_existing_files_over_added_servers(@TempDir Path data) throws Exception {
+  void a_plan_would_spread_the_existing_files_over_added_servers(@TempDir Path data)
+      throws Exception {
     try (LocalCluster grown = LocalCluster.start(data, 3, 3)) {
       grown.createFileSystem("train");
       try (LocalMount mount = new LocalMount(grown, "train")) {
         makeFiles(mount);
       }
+      grown.resumeBalancing();
       for (int id = 4; id <= 5; id++) {
         grown.join(new ServerId(id));
         grown.awaitHeartbeat(new ServerId(id));
@@ -292,15 +260,9 @@ class BalanceCommandTest {
       assertThat(InspectionFixture.run("balance", "plan", meta).out())
           .contains("split ", "WITHOUT SPLITS");
 
-      Said run = InspectionFixture.run("balance", "run", "--wait", meta);
-      if (run.err().contains("has not taken over")) { // a transfer can time out
-        run = InspectionFixture.run("balance", "run", "--wait", meta);
-      }
-
-      assertThat(run.exit()).as(run.err()).isZero();
       JsonNode spreads = InspectionFixture.run("balance", "plan", "--json", meta).json();
-      assertThat(spreads.at("/spreads/0/now").asDouble()).as("inodes").isLessThan(1.3);
-      assertThat(spreads.at("/spreads/1/now").asDouble()).as("led inodes").isLessThan(1.5);
+      assertThat(spreads.at("/spreads/0/now").asDouble()).as("inodes").isGreaterThan(1.3);
+      assertThat(spreads.at("/spreads/1/now").asDouble()).as("led inodes").isGreaterThan(1.5);
     }
   }
 
@@ -328,7 +290,7 @@ class BalanceCommandTest {
     for (int group = 0; group <= 1; group++) {
       for (int server = 1; server <= 3; server++) {
         Instant end = Instant.now().plusSeconds(60);
-        do { // it may be moved on at once, to where there is less work
+        do { // an election may move it again
           assertThat(Instant.now()).isBefore(end);
           assertThat(balance("lead", "" + group, "--on", "" + server)).isZero();
         } while (!ledBy(new ServerId(server)).contains(group));

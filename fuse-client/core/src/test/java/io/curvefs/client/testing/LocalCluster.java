@@ -52,7 +52,6 @@ import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.format.VolumeHeader;
 import io.curvefs.space.format.VolumeHeaderOperations;
 import io.micrometer.core.instrument.Counter;
-import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.ByteArrayInputStream;
@@ -76,7 +75,10 @@ import java.util.function.IntFunction;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/** Metaservers and an S3 endpoint in this process, on loopback, with one file system. */
+/**
+ * Metaservers and an S3 endpoint in this process, on loopback, with one file system. Several
+ * servers start with balancing paused, because a new leader changes what tests count.
+ */
 public final class LocalCluster implements AutoCloseable {
   public static final String BUCKET = "test-bucket";
 
@@ -122,7 +124,21 @@ public final class LocalCluster implements AutoCloseable {
 
   public static LocalCluster start(Path directory, int count, int groups, LeasePeriods periods)
       throws IOException {
-    return new LocalCluster(directory, freePeers(count), groups, periods);
+    LocalCluster cluster = new LocalCluster(directory, freePeers(count), groups, periods);
+    if (count > 1) {
+      cluster.balance(BalanceRequest.Kind.PAUSE);
+    }
+    return cluster;
+  }
+
+  /** Lets the cluster move leaders and replicas, and add groups, on its own. */
+  public void resumeBalancing() throws IOException {
+    balance(BalanceRequest.Kind.RESUME);
+  }
+
+  private void balance(BalanceRequest.Kind kind) throws IOException {
+    coordinate(
+        CoordinateRequest.newBuilder().setBalance(BalanceRequest.newBuilder().setKind(kind)));
   }
 
   private static Map<ServerId, HostPort> freePeers(int count) {
@@ -256,14 +272,6 @@ public final class LocalCluster implements AutoCloseable {
     return metrics.values().stream()
         .flatMap(registry -> registry.find(name).tag(tag, value).counters().stream())
         .mapToDouble(Counter::count)
-        .sum();
-  }
-
-  /** Returns how often changes have waited for names in the kernel of another mount. */
-  public double nameWaits() {
-    return metrics.values().stream()
-        .flatMap(registry -> registry.find("curvefs.group.name.waits").functionCounters().stream())
-        .mapToDouble(FunctionCounter::count)
         .sum();
   }
 

@@ -54,6 +54,7 @@ class ClusterGrowthTest {
   @Test
   void new_directories_of_an_old_file_system_come_to_lie_in_new_groups() throws Exception {
     try (LocalCluster cluster = LocalCluster.start(directory, 3, 1)) {
+      cluster.resumeBalancing();
       cluster.createFileSystem("train");
       List<InodeId> directories = new ArrayList<>();
       try (LocalMount mount = new LocalMount(cluster, "train")) {
