@@ -6,10 +6,14 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.session.InodeLeaseTable;
+import io.curvefs.metaserver.session.LeasePeriods;
+import io.curvefs.metaserver.simulation.LoneReplica;
+import io.curvefs.metaserver.state.DataGroupStateMachine;
 import io.curvefs.metaserver.store.RowKeys;
-import io.curvefs.metaserver.testing.LocalGroup;
+import io.curvefs.proto.CreatePartition;
 import io.curvefs.proto.Decision;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
@@ -22,21 +26,21 @@ import io.curvefs.proto.PrepareTransaction;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.runtime.rpc.Deadline;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.simulation.InSimulation;
+import io.curvefs.runtime.simulation.SimulatedProcess;
+import io.curvefs.runtime.time.ClockJumpFilter;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Transactions that change what a session relies on. */
-@Timeout(60)
 class LeasesAndTransactionsTest {
+  private static final int FILE_SYSTEM = 1;
   private static final SessionId SESSION = new SessionId(3);
   private static final TransactionId ID =
       TransactionId.newBuilder().setHomeGroup(1).setNumber(9).build();
@@ -46,25 +50,43 @@ class LeasesAndTransactionsTest {
           .build();
 
   @TempDir Path directory;
-  private LocalGroup local;
+  @RegisterExtension final InSimulation inSimulation = new InSimulation();
+
+  private final SimulatedProcess process = inSimulation.simulation().driver();
   private MetadataRaftGroup group;
   private InodeLeaseTable leases;
 
   @BeforeEach
   void start() throws Exception {
-    local = new LocalGroup(directory);
-    group = local.group();
-    leases = local.leadership().leases();
+    group =
+        new MetadataRaftGroup(
+            LoneReplica.start(
+                inSimulation.simulation(),
+                new RaftGroupId(1),
+                directory,
+                new DataGroupStateMachine()),
+            LeasePeriods.DEFAULT,
+            session -> false,
+            fileSystem -> false,
+            new ForegroundLoad(() -> 0),
+            new CommittedTransactions(),
+            new RecentClones(),
+            process,
+            new ClockJumpFilter(process, process::nanoTime));
+    while (group.leadership() == null) {
+      process.pause(Duration.ofMillis(10));
+    }
+    apply(
+        LogEntry.newBuilder()
+            .setCreatePartition(CreatePartition.newBuilder().setFileSystem(FILE_SYSTEM)));
+    leases = group.leadership().leases();
     long lease = leases.renew(SESSION).lease();
-    assertThat(
-            leases.lease(
-                lease, leases.readTimestamp(), LocalGroup.FILE_SYSTEM, List.of(InodeId.ROOT)))
+    assertThat(leases.lease(lease, leases.readTimestamp(), FILE_SYSTEM, List.of(InodeId.ROOT)))
         .isEmpty();
   }
 
-  @AfterEach
-  void close() {
-    local.close();
+  private void apply(LogEntry.Builder entry) {
+    process.join(group.propose(group.leadership(), entry.setTime(process.now()).build()));
   }
 
   private CompletableFuture<Outcome> prepare() {
@@ -73,32 +95,29 @@ class LeasesAndTransactionsTest {
 
   private CompletableFuture<Outcome> prepare(Effect effect) {
     return group.propose(
-        local.leadership(),
-        WallClock.SYSTEM.now(),
-        PrepareTransaction.newBuilder()
-            .setId(ID)
-            .setFileSystem(LocalGroup.FILE_SYSTEM)
-            .addEffects(effect),
+        group.leadership(),
+        process.now(),
+        PrepareTransaction.newBuilder().setId(ID).setFileSystem(FILE_SYSTEM).addEffects(effect),
         null);
   }
 
   private CompletableFuture<Outcome> decide() {
     return group
         .decide(
-            local.leadership(),
-            WallClock.SYSTEM.now(),
+            group.leadership(),
+            process.now(),
             Mutation.newBuilder()
-                .setFileSystem(LocalGroup.FILE_SYSTEM)
+                .setFileSystem(FILE_SYSTEM)
                 .addEffects(CHANGE)
                 .setDecision(Decision.newBuilder().setId(ID)),
             null,
             0,
-            Deadline.in(Duration.ofMinutes(1)))
+            Deadline.in(process, Duration.ofMinutes(1)))
         .thenApply(MetadataRaftGroup.ChangeResult::outcome);
   }
 
-  private static Outcome.Kind kind(CompletableFuture<Outcome> outcome) throws Exception {
-    return outcome.get(30, TimeUnit.SECONDS).getKind();
+  private Outcome.Kind kind(CompletableFuture<Outcome> outcome) throws Exception {
+    return process.await(outcome).getKind();
   }
 
   @Test
@@ -115,12 +134,12 @@ class LeasesAndTransactionsTest {
             leases.lease(
                 leases.renew(SESSION).lease(),
                 leases.readTimestamp(),
-                LocalGroup.FILE_SYSTEM,
+                FILE_SYSTEM,
                 List.of(InodeId.ROOT)))
         .as("who comes back finds it free")
         .containsExactly(InodeId.ROOT);
     assertThat(kind(prepare())).isEqualTo(Outcome.Kind.APPLIED);
-    local.apply(
+    apply(
         LogEntry.newBuilder().setFinish(FinishTransaction.newBuilder().setId(ID).setCommit(true)));
     assertThat(kind(decide())).isEqualTo(Outcome.Kind.APPLIED);
   }
@@ -138,19 +157,19 @@ class LeasesAndTransactionsTest {
     leases.acknowledgeRecall(SESSION, leases.pendingRecalls(SESSION).number());
     assertThat(kind(prepared)).isEqualTo(Outcome.Kind.APPLIED);
     long earlier = leases.readTimestamp();
-    local.apply(
+    apply(
         LogEntry.newBuilder().setFinish(FinishTransaction.newBuilder().setId(ID).setCommit(true)));
 
     long lease = leases.renew(SESSION).lease();
     List<InodeId> root = List.of(InodeId.ROOT);
-    assertThat(leases.lease(lease, earlier, LocalGroup.FILE_SYSTEM, root)).isEqualTo(root);
-    assertThat(leases.lease(lease, leases.readTimestamp(), LocalGroup.FILE_SYSTEM, root)).isEmpty();
+    assertThat(leases.lease(lease, earlier, FILE_SYSTEM, root)).isEqualTo(root);
+    assertThat(leases.lease(lease, leases.readTimestamp(), FILE_SYSTEM, root)).isEmpty();
   }
 
   @Test
   void what_was_to_be_prepared_when_the_transaction_ended_locks_nothing() throws Exception {
     CompletableFuture<Outcome> late = prepare();
-    local.apply(LogEntry.newBuilder().setFinish(FinishTransaction.newBuilder().setId(ID)));
+    apply(LogEntry.newBuilder().setFinish(FinishTransaction.newBuilder().setId(ID)));
     leases.acknowledgeRecall(SESSION, leases.pendingRecalls(SESSION).number());
     assertThat(kind(late)).isEqualTo(Outcome.Kind.CONFLICT);
     assertThat(group.rows().scan(RowKeys.prepared(), null, 1)).isEmpty();
@@ -160,7 +179,6 @@ class LeasesAndTransactionsTest {
   void a_decision_that_waited_when_the_term_ended_is_known_not_to_be_in_the_log() {
     CompletableFuture<Outcome> decision = decide();
     group.raft().close();
-    assertThatThrownBy(() -> decision.get(30, TimeUnit.SECONDS))
-        .hasCauseInstanceOf(ErrorCodeException.class);
+    assertThatThrownBy(() -> process.await(decision)).hasCauseInstanceOf(ErrorCodeException.class);
   }
 }
