@@ -26,9 +26,26 @@ public final class HoldStates {
         .max(Instant::compareTo);
   }
 
-  /** Whether a backup or a snapshot is in progress, so that garbage must stay in place. */
+  /**
+   * Whether a backup or a snapshot is in progress, or rows were lost, so that garbage must stay in
+   * place.
+   */
   public static boolean suspendsCollection(ObjectHolds holds) {
     return holds.getHoldsList().stream().anyMatch(hold -> !hold.getComplete());
+  }
+
+  /** Returns the hold that keeps all objects and blocks, because a lost row may refer to them. */
+  public static Optional<ObjectHold> salvage(ObjectHolds holds) {
+    return holds.getHoldsList().stream()
+        .filter(hold -> hold.getKind() == ObjectHold.Kind.SALVAGE)
+        .findAny();
+  }
+
+  /** Explains why a file system with a {@link #salvage} hold frees no space. */
+  public static String explainSalvage(String fileSystem) {
+    return ("'%s' frees no space, because a rebuild has lost some of its metadata: recover what you need of the files in lost-files-* in the"
+            + " metaserver's data directory, then run 'curvefs fs release-held %s'")
+        .formatted(fileSystem, fileSystem);
   }
 
   /**

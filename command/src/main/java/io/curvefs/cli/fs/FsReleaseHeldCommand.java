@@ -6,9 +6,11 @@ import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.HoldChange;
+import io.curvefs.proto.ObjectHold;
 import io.curvefs.proto.ObjectHolds;
 import io.curvefs.slice.HoldStates;
 import java.io.IOException;
+import java.util.Optional;
 import picocli.CommandLine.Command;
 
 /** Releases the holds of a file system's complete backups. */
@@ -17,7 +19,8 @@ import picocli.CommandLine.Command;
     description = {
       "Free the space of deleted data that is kept for the newest backup.",
       "Files that are deleted or overwritten after that backup can no longer be restored from it."
-          + " A new backup frees the same space without this risk."
+          + " A new backup frees the same space without this risk.",
+      "After a rebuild that has lost metadata, the command instead accepts that loss, so that space is freed again."
     })
 final class FsReleaseHeldCommand extends FileSystemArgumentCommand {
   @Override
@@ -25,6 +28,18 @@ final class FsReleaseHeldCommand extends FileSystemArgumentCommand {
     try (AdminClient client = connect()) {
       FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
       ObjectHolds holds = fileSystem.getHolds();
+      Optional<ObjectHold> salvage = HoldStates.salvage(holds);
+      if (salvage.isPresent()) {
+        HoldChange.Builder cancel =
+            HoldChange.newBuilder()
+                .setFileSystem(fileSystem.getId())
+                .setCancel(salvage.get().getId());
+        client.callCoordinator(
+            CoordinateRequest.newBuilder().setChangeHolds(cancel), AdminClient.DEFAULT_TIMEOUT);
+        System.out.println(
+            "the loss of metadata is accepted, and '" + name + "' frees space again");
+        return 0;
+      }
       if (HoldStates.heldUntil(holds).isEmpty()) {
         System.out.println("no complete backup holds objects of '" + name + "'");
       } else {

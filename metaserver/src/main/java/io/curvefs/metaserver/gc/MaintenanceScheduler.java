@@ -15,6 +15,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.runtime.concurrent.RunningWork;
 import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.slice.HoldStates;
 import java.io.IOException;
 import java.util.Collection;
 import java.util.HashMap;
@@ -228,10 +229,10 @@ public final class MaintenanceScheduler implements AutoCloseable {
       if (fileSystem.hasVolumeStorage()) {
         int id = fileSystem.getId();
         attempt(group, () -> repeat(() -> deletedFileReclaimer.free(group, leadership, id)));
-        if (isInUse.test(id)) {
+        if (isInUse.test(id) && HoldStates.salvage(fileSystem.getHolds()).isEmpty()) {
           attempt(
               group, () -> repeat(() -> quarantineReleaser.release(group, leadership, fileSystem)));
-        } else { // no mount can discard the blocks or needs them
+        } else { // no mount discards or gets the blocks
           leadership.discards().onUnmounted(id, QuarantineReleaser.quarantine(fileSystem));
         }
         maintainBlockGroups(group, leadership, id);

@@ -19,6 +19,8 @@ import java.util.function.Predicate;
 
 /** Changes the holds of one file system in the coordinator's rows. Deterministic. */
 public final class HoldTable {
+  private static final long SALVAGE_NONCE = 1;
+
   private final WriteSet rows;
   private final int fileSystem;
   private final ObjectHolds.Builder state;
@@ -60,7 +62,7 @@ public final class HoldTable {
   static void restore(
       FileSystem fileSystem, BackupReferences references, WallClock taken, WriteSet rows) {
     HoldTable table = new HoldTable(rows, fileSystem);
-    table.removeIf(hold -> !hold.getComplete());
+    table.removeIf(hold -> !hold.getComplete() && hold.getKind() != ObjectHold.Kind.SALVAGE);
     table.place(PlaceHold.newBuilder().setKind(ObjectHold.Kind.MANUAL_BACKUP).build(), taken);
     table.complete(
         CompleteHold.newBuilder()
@@ -69,6 +71,17 @@ public final class HoldTable {
             .build());
     table.markPublished(table.state.getGeneration(), taken, true);
     rows.put(RowKeys.fileSystem(fileSystem.getId()), fileSystem.toBuilder().setHolds(table.state));
+  }
+
+  /** Places the hold of a file system that has lost rows, unless it has one. */
+  public static void placeForSalvage(FileSystem fileSystem, WallClock time, WriteSet rows) {
+    PlaceHold.Builder place =
+        PlaceHold.newBuilder().setKind(ObjectHold.Kind.SALVAGE).setNonce(SALVAGE_NONCE);
+    var unused =
+        apply(
+            HoldChange.newBuilder().setFileSystem(fileSystem.getId()).setPlace(place).build(),
+            time,
+            rows);
   }
 
   private void place(PlaceHold place, WallClock time) {

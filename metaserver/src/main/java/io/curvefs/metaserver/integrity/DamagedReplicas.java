@@ -5,26 +5,30 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.store.DamageMarker;
 import io.curvefs.metaserver.store.DamagedDataException;
+import io.curvefs.metaserver.store.RocksDbFiles;
 import io.curvefs.proto.ReplicaIntegrity;
 import io.curvefs.proto.ReplicaRepair;
 import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.function.Predicate;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
  * The replicas of this server that are damaged, and the files that their repairs have set aside.
  *
- * <p>Invariant: <b>a damaged replica does not run, and its files stay as they are until the other
- * members have proved that they can do without it.</b> The server keeps the files of each replica's
- * last repair for a week, unless it needs their space. Thread-safe.
+ * <p>Invariant: <b>a damaged replica runs only if it is the last copy of its group, and its files
+ * stay as they are until the other members have proved that they can do without it.</b> Only a read
+ * error can end without a repair, once all files have been verified again. The server keeps the
+ * files of each replica's last repair for a week, unless it needs their space. Thread-safe.
  */
 public final class DamagedReplicas {
   private static final Logger log = LoggerFactory.getLogger(DamagedReplicas.class);
@@ -38,12 +42,20 @@ public final class DamagedReplicas {
   /** With less free space, {@code curvefs cluster} calls a disk nearly full. */
   private static final long FREE_BYTES_MIN = 2L << 30;
 
+  /** Copying a replica is expensive, so a disk with read errors gets this long to recover first. */
+  private static final Duration READ_ERROR_GRACE = Duration.ofMinutes(1);
+
+  /**
+   * @param isRepairDue false while a read error may still be a brief one
+   */
+  private record Damage(String problem, long sinceMillis, boolean isRepairDue) {}
+
   private final DataDirectory directory;
   private final WallClock clock;
 
   /** What is damaged, by the number of the group. */
   @GuardedBy("this")
-  private final Map<Integer, String> problems = new TreeMap<>();
+  private final Map<Integer, Damage> problems = new TreeMap<>();
 
   private volatile List<ReplicaRepair> repairs = List.of();
 
@@ -59,7 +71,7 @@ public final class DamagedReplicas {
   /**
    * Finds the replicas that were marked as damaged before this start.
    *
-   * @throws IOException if there is one, or one is missing, and no other server could repair it
+   * @throws IOException if one is missing, and no other server could repair it
    */
   public void load() throws IOException {
     for (RaftGroupId group : directory.absentGroups()) { // a sole server hosts all groups
@@ -69,7 +81,7 @@ public final class DamagedReplicas {
     for (RaftGroupId group : directory.groups()) {
       String problem = marker(group).problem();
       if (problem != null) {
-        add(group, problem);
+        remember(group, problem);
       }
     }
     readRepairs();
@@ -82,17 +94,63 @@ public final class DamagedReplicas {
    * @throws IOException with the advice for the admin, if no other server could repair the replica
    */
   public synchronized void add(RaftGroupId group, String problem) throws IOException {
-    requireOtherServers("group " + group + " is damaged (" + problem + ")");
-    if (problems.putIfAbsent(group.value(), problem) == null) {
+    if (isOnlyServer()) {
+      throw lastCopyFailed(group, problem);
+    }
+    remember(group, problem);
+  }
+
+  private synchronized void remember(RaftGroupId group, String problem) {
+    if (isNews(group, problem)) {
+      problems.put(
+          group.value(), new Damage(problem, clock.millis(), !DamageMarker.isReadError(problem)));
       log.error(
-          "the replica of group {} on this server is damaged ({}). It is stopped, and will be copied again once the other members have a leader. If they cannot elect one, see 'Damaged data' in docs/operating/recover.md",
+          "the replica of group {} on this server is damaged ({}). 'curvefs cluster' shows what happens next; see 'Damaged data' in docs/operating/recover.md",
           group,
           problem);
     }
   }
 
+  /** The first problem counts, except that any other replaces a read error. */
+  public synchronized boolean isNews(RaftGroupId group, String problem) {
+    return !contains(group) || (isUnreadable(group) && !DamageMarker.isReadError(problem));
+  }
+
+  /** Whether the only known problem of a replica is that reading it has failed. */
+  public synchronized boolean isUnreadable(RaftGroupId group) {
+    Damage damage = problems.get(group.value());
+    return damage != null && DamageMarker.isReadError(damage.problem);
+  }
+
+  /** Records that an unreadable replica has failed another verification. */
+  public synchronized void onStillDamaged(RaftGroupId group, String problem) throws IOException {
+    Damage damage = problems.get(group.value());
+    if (damage != null && isUnreadable(group)) {
+      problems.put(
+          group.value(),
+          new Damage(damage.problem, damage.sinceMillis, hasPersisted(damage.sinceMillis)));
+      mark(group, problem);
+    }
+  }
+
+  private boolean hasPersisted(long sinceMillis) {
+    return Math.abs(clock.millis() - sinceMillis) >= READ_ERROR_GRACE.toMillis();
+  }
+
+  /** Records that all files of an unreadable replica are sound. Any other damage stays. */
+  public synchronized void onVerified(RaftGroupId group) throws IOException {
+    if (isUnreadable(group)) {
+      marker(group).clear();
+      problems.remove(group.value());
+      log.warn("the replica of group {} can be read again, and is sound; check this disk", group);
+    }
+  }
+
   /** Like {@link #add}, for damage in a running replica, which its next start might not notice. */
   public synchronized void mark(RaftGroupId group, String problem) throws IOException {
+    if (!isNews(group, problem)) {
+      return;
+    }
     try {
       marker(group).set(problem);
     } catch (IOException e) {
@@ -101,40 +159,99 @@ public final class DamagedReplicas {
               .formatted(group, problem, e.getMessage()),
           e);
     }
-    add(group, problem);
+    remember(group, problem);
+  }
+
+  /** Clears the marker of the Raft logs if it records a read error, and they are sound now. */
+  public void verifyUnreadableLogs() throws IOException {
+    DamageMarker logs = new DamageMarker(directory.logs());
+    String problem = logs.problem();
+    if (problem != null && DamageMarker.isReadError(problem)) {
+      try {
+        RocksDbFiles.verifyClosed(directory.logs());
+        logs.clear();
+        log.warn("the Raft logs can be read again; check this disk");
+      } catch (DamagedDataException e) {
+        if (!DamageMarker.isReadError(String.valueOf(e.getMessage()))) {
+          logs.set(String.valueOf(e.getMessage()));
+        }
+      }
+    }
   }
 
   /**
    * Marks all replicas as damaged, and sets the Raft logs aside, so that an empty store can replace
    * them.
    *
+   * @param othersCommit whether a group commits an entry without this server
    * @throws IOException with the advice for the admin, if the server cannot continue
    */
-  public void onLogsDamaged(DamagedDataException damage) throws IOException {
+  public void onLogsDamaged(DamagedDataException damage, Predicate<RaftGroupId> othersCommit)
+      throws IOException {
     String problem = String.valueOf(damage.getMessage());
     requireOtherServers("the Raft logs are damaged (" + problem + ")");
     DamageMarker logs = new DamageMarker(directory.logs());
+    if (DamageMarker.isReadError(problem)) {
+      if (logs.problem() == null) {
+        logs.set(problem);
+      }
+      // Shared storage can fail on all servers at once, which must not all give up their logs.
+      if (!hasPersisted(Files.getLastModifiedTime(logs.file()).toMillis())
+          || !directory.groups().stream().allMatch(othersCommit)) {
+        throw new IOException(
+            ("the Raft logs are damaged (%s), unless the read error is temporary: start this server again. It continues once it can read"
+                    + " them. After a minute of read errors, it repairs them if the other servers are running; see 'Damaged data' in docs/operating/recover.md")
+                .formatted(problem));
+      }
+    }
     if (logs.repairs().stream().filter(this::isRecent).count() >= REPAIRS_MAX) {
       throw new IOException(
           "the Raft logs are damaged (%s), and were already repaired %d times this week: replace the disk; see docs/operating/recover.md"
               .formatted(problem, REPAIRS_MAX));
     }
     for (RaftGroupId group : directory.groups()) {
-      mark(group, problem);
+      mark(group, DamageMarker.asPermanent(problem));
     }
     logs.setAside(problem, clock.millis());
     logs.clear();
   }
 
   private void requireOtherServers(String problem) throws IOException {
-    if (directory.servers().size() <= 1 && !directory.isJoining()) {
-      throw new IOException(
-          ("%s, and no other metaserver has a copy. To continue with what is still readable, run"
-                  + " 'curvefs cluster rebuild --data-dir %s', which first shows what would be lost."
-                  + " To return to a backup, use 'curvefs recover' or 'curvefs restore'; see 'Damaged"
-                  + " data' in docs/operating/recover.md")
-              .formatted(problem, directory.root()));
+    if (isOnlyServer()) {
+      throw withoutCopy(problem);
     }
+  }
+
+  private boolean isOnlyServer() {
+    return directory.servers().size() <= 1 && !directory.isJoining();
+  }
+
+  /** Returns the advice for a server that must exit, because a group's last copy cannot run. */
+  public IOException lastCopyFailed(RaftGroupId group, String problem) {
+    return withoutCopy("group " + group + " is damaged (" + problem + ")");
+  }
+
+  private IOException withoutCopy(String problem) {
+    return new IOException(
+        ("%s, and no other metaserver has a copy. %sTo continue with what is still readable, run"
+                + " 'curvefs cluster rebuild --data-dir %s', which first shows what would be lost."
+                + " To return to a backup, use 'curvefs recover' or 'curvefs restore'; see 'Damaged"
+                + " data' in docs/operating/recover.md")
+            .formatted(
+                problem,
+                DamageMarker.isReadError(problem)
+                    ? "If the read error is temporary, just start this server again. "
+                    : "",
+                directory.root()));
+  }
+
+  /** Whether a replica is sound as far as is known, or certain to be the last copy of its group. */
+  public boolean mayStart(RaftGroupId group) {
+    return !contains(group) || isOnlyServer();
+  }
+
+  public synchronized List<RaftGroupId> groups() {
+    return problems.keySet().stream().map(RaftGroupId::new).toList();
   }
 
   public synchronized boolean contains(RaftGroupId group) {
@@ -143,9 +260,9 @@ public final class DamagedReplicas {
 
   /** Returns the damaged replicas that this server may repair without an admin. */
   public synchronized List<RaftGroupId> repairable() {
-    return problems.keySet().stream()
-        .filter(group -> !needsAdmin(group))
-        .map(RaftGroupId::new)
+    return problems.entrySet().stream()
+        .filter(damaged -> damaged.getValue().isRepairDue && !needsAdmin(damaged.getKey()))
+        .map(damaged -> new RaftGroupId(damaged.getKey()))
         .toList();
   }
 
@@ -155,7 +272,8 @@ public final class DamagedReplicas {
 
   /** Empties a damaged replica's directory. It stays marked until {@link #onReplaced}. */
   public synchronized void setAside(RaftGroupId group) throws IOException {
-    marker(group).setAside(problems.getOrDefault(group.value(), ""), clock.millis());
+    Damage damage = problems.get(group.value());
+    marker(group).setAside(damage == null ? "" : damage.problem, clock.millis());
     problems.remove(group.value());
     readRepairs();
   }
@@ -235,7 +353,8 @@ public final class DamagedReplicas {
                 ReplicaIntegrity.newBuilder()
                     .setGroup(damaged.getKey())
                     .setState(ReplicaIntegrity.State.DAMAGED)
-                    .setProblem(damaged.getValue())
+                    .setProblem(damaged.getValue().problem)
+                    .setUnreadable(DamageMarker.isReadError(damaged.getValue().problem))
                     .setNeedsAdmin(needsAdmin(damaged.getKey()))
                     .build())
         .toList();

@@ -4,6 +4,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.ServerMetrics;
 import io.curvefs.metaserver.raft.RaftHost;
+import io.curvefs.metaserver.raft.ReplicaWatcher;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.ReplicaIntegrity;
 import io.curvefs.proto.ReplicaIntegrity.State;
@@ -15,7 +16,6 @@ import java.util.Map;
 import java.util.NavigableMap;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.Executor;
-import java.util.function.BiConsumer;
 import java.util.function.LongConsumer;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -30,7 +30,7 @@ public final class ReplicaHealth {
   private final Map<Integer, Long> committed;
   private final long startedMillis;
   private final NavigableMap<Integer, WatchedReplica> running = new ConcurrentSkipListMap<>();
-  private volatile BiConsumer<WatchedReplica, String> onDamage = (replica, problem) -> {};
+  private volatile DamageListener listener = (replica, problem) -> {};
 
   /** When the last complete verification of the logs began. Only the checks' thread uses it. */
   private long logsVerifiedNanos;
@@ -58,9 +58,16 @@ public final class ReplicaHealth {
     this.logsVerifiedNanos = scheduler.nanoTime();
   }
 
-  /** Sets what stops a running replica that is damaged. It must not block. */
-  public void setDamageListener(BiConsumer<WatchedReplica, String> listener) {
-    onDamage = listener;
+  /** Handles the reports of running replicas, as in {@link ReplicaWatcher}. It must not block. */
+  @FunctionalInterface
+  public interface DamageListener {
+    void onDamage(WatchedReplica replica, String problem);
+
+    default void onStoppedByDamage(WatchedReplica replica, String problem) {}
+  }
+
+  public void setDamageListener(DamageListener listener) {
+    this.listener = listener;
   }
 
   public DamagedReplicas damaged() {
@@ -89,15 +96,23 @@ public final class ReplicaHealth {
     return replica != null && replica.status().getDiffersMillis() != 0;
   }
 
+  /** Whether a damaged replica is running, because it is the last copy of its group. */
+  public boolean servesDamaged() {
+    return damaged.groups().stream().anyMatch(group -> running.containsKey(group.value()));
+  }
+
   /** Describes the running and the damaged replicas. */
   public List<ReplicaIntegrity> all() {
-    List<ReplicaIntegrity> stopped = damaged.all();
+    List<ReplicaIntegrity> marked =
+        damaged.all().stream()
+            .map(one -> one.toBuilder().setServing(running.containsKey(one.getGroup())).build())
+            .toList();
     return Stream.concat(
             running.values().stream()
                 .map(WatchedReplica::status)
                 .filter(
-                    one -> stopped.stream().noneMatch(other -> other.getGroup() == one.getGroup())),
-            stopped.stream())
+                    one -> marked.stream().noneMatch(other -> other.getGroup() == one.getGroup())),
+            marked.stream())
         .toList();
   }
 
@@ -143,8 +158,8 @@ public final class ReplicaHealth {
     running.remove(replica.group().value(), replica);
   }
 
-  void onDamage(WatchedReplica replica, String problem) {
-    onDamage.accept(replica, problem);
+  DamageListener listener() {
+    return listener;
   }
 
   Executor checks() {

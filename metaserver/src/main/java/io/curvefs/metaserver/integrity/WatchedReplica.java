@@ -57,6 +57,7 @@ public final class WatchedReplica implements ReplicaWatcher {
   private final Path file;
   private final Scheduler scheduler;
   private final long startedNanos;
+  private final boolean startedDamaged;
   private final CompletableFuture<RaftGroupReplica<?>> started = new CompletableFuture<>();
 
   /** The result of the last check that has ended. */
@@ -90,6 +91,7 @@ public final class WatchedReplica implements ReplicaWatcher {
     this.file = directory.resolve(FILE);
     this.scheduler = scheduler;
     this.startedNanos = scheduler.nanoTime();
+    this.startedDamaged = server.damaged().contains(group);
     ReplicaIntegrity.Builder first =
         isNew ? ReplicaIntegrity.newBuilder().setCopiedIndex(0) : read(file).toBuilder();
     this.result = first.setGroup(group.value()).build();
@@ -224,8 +226,25 @@ public final class WatchedReplica implements ReplicaWatcher {
   @Override
   public void onDamage(String problem) {
     if (!isStopped) {
-      server.onDamage(this, problem);
+      server.listener().onDamage(this, problem);
     }
+  }
+
+  @Override
+  public void onStoppedByDamage(String problem) {
+    if (!isStopped) {
+      server.listener().onStoppedByDamage(this, problem);
+    }
+  }
+
+  /** Whether the damage was known at the start, so that the replica runs without compactions. */
+  public boolean startedDamaged() {
+    return startedDamaged;
+  }
+
+  @Override
+  public boolean isDamaged() {
+    return server.damaged().contains(group);
   }
 
   @Override

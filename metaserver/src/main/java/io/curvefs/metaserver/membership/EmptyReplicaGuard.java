@@ -137,7 +137,7 @@ public final class EmptyReplicaGuard {
    * Returns whether a majority of a group commits an entry while this server has no running
    * replica.
    */
-  boolean othersCommit(RaftGroupId group) {
+  public boolean othersCommit(RaftGroupId group) {
     if (group.equals(RaftGroupId.COORDINATOR)) {
       return coordinatorCommits();
     }

@@ -40,6 +40,7 @@ import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.util.Collection;
+import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -114,14 +115,22 @@ public final class HostedGroups implements AutoCloseable {
   @GuardedBy("this")
   private boolean closed;
 
+  /** What {@link #ensure} was given for each replica, so that a restart can repeat it. */
+  @GuardedBy("this")
+  private final Map<RaftGroupId, List<HostPort>> firstMembers = new HashMap<>();
+
   /**
-   * Starts a group, unless it is already running or damaged, or this server is shutting down.
+   * Starts a group, unless it is already running or may not start, or this server is shutting down.
    *
    * @param members the Raft addresses, used only if the group is new on this server; if empty, the
    *     replica waits to be added
    */
   public synchronized void ensure(RaftGroupId id, List<HostPort> members) throws IOException {
-    if (closed || raft(id) != null || health.damaged().contains(id)) {
+    if (closed || raft(id) != null) {
+      return;
+    }
+    firstMembers.put(id, members);
+    if (!health.damaged().mayStart(id)) {
       return;
     }
     WatchedReplica watcher = health.watch(id);
@@ -180,17 +189,54 @@ public final class HostedGroups implements AutoCloseable {
   }
 
   /**
-   * Stops a replica that has found damage. Closing a leader makes JRaft call an election at once.
+   * Records damage in a replica, and stops it unless it is the last copy of its group. Closing a
+   * leader makes JRaft call an election at once.
    *
-   * @throws IOException with the advice for the admin, if the server cannot continue without it
+   * @throws IOException with the advice for the admin, if the server cannot continue
    */
-  public synchronized void stopDamaged(WatchedReplica replica, String problem) throws IOException {
+  synchronized void onDamage(WatchedReplica replica, String problem) throws IOException {
     if (!replica.isStopped()) {
       try {
         health.damaged().mark(replica.group(), problem);
       } finally {
-        stop(replica.group());
+        stopIfOthersHaveCopy(replica.group());
       }
+    }
+  }
+
+  /**
+   * Like {@link #onDamage}, for a replica that can no longer apply entries. The last copy is
+   * restarted once, because it then runs without the compactions that may have stopped its writes.
+   */
+  synchronized void onStoppedByDamage(WatchedReplica replica, String problem) throws IOException {
+    onDamage(replica, problem);
+    if (replica.isStopped()) {
+      return;
+    }
+    if (replica.startedDamaged() || !health.damaged().mayStart(replica.group())) {
+      throw health.damaged().lastCopyFailed(replica.group(), problem);
+    }
+    restart(replica.group());
+  }
+
+  @GuardedBy("this")
+  private void restart(RaftGroupId id) throws IOException {
+    stop(id);
+    ensure(id, firstMembers.getOrDefault(id, List.of()));
+  }
+
+  synchronized void stopIfOthersHaveCopy(RaftGroupId id) {
+    RaftGroupReplica<?> raft = raft(id);
+    if (raft != null && !raft.isLastCopy()) {
+      stop(id);
+    }
+  }
+
+  /** Runs a replica again whose files have passed a verification after a read error. */
+  synchronized void resume(RaftGroupId id) throws IOException {
+    if (!closed && health.damaged().isUnreadable(id)) {
+      health.damaged().onVerified(id);
+      restart(id); // a last copy may be running, but without compactions
     }
   }
 
@@ -200,7 +246,7 @@ public final class HostedGroups implements AutoCloseable {
    * @param members see {@link #ensure}
    */
   synchronized void replaceDamaged(RaftGroupId id, List<HostPort> members) throws IOException {
-    if (!closed) {
+    if (!closed && health.damaged().repairable().contains(id)) { // it may have been resumed
       health.damaged().setAside(id);
       host.deleteLog(id);
       ensure(id, members);

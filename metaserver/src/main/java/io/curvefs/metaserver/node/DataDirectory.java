@@ -58,7 +58,7 @@ public final class DataDirectory implements AutoCloseable {
   /** The names that a server or a restore creates in the directory. */
   private static final Pattern OWN_ENTRY =
       Pattern.compile(
-          "lock|identity\\.properties(\\.new)?|admin\\.token|groups|unused-groups-\\d+|rebuilding|restored(\\.part|\\.done)?");
+          "lock|identity\\.properties(\\.new)?|admin\\.token|groups|unused-groups-\\d+|rebuilding|lost-files-\\d+|restored(\\.part|\\.done)?");
 
   private static final String SEE_IDENTITY =
       "see 'A damaged or missing identity.properties' in docs/operating/recover.md";

@@ -16,6 +16,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.store.DamagedDataException;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.ReplicaRowStore;
+import io.curvefs.metaserver.store.RocksDbFiles;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.metaserver.store.WriteSet;
@@ -293,8 +294,13 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
 
   @Override
   public void onSnapshotSave(SnapshotWriter writer, Closure done) {
+    if (watcher.isDamaged()) { // the last snapshot and the log may still have the lost rows
+      done.run(new Status(RaftError.EINTERNAL, "the replica is damaged"));
+      return;
+    }
     try {
       save(store, writer);
+      keepSecondCopy(writer.getPath());
       snapshotThreshold.reset();
       done.run(Status.OK());
     } catch (IOException e) {
@@ -305,6 +311,21 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
       // Not EIO, which would stop the group on this server: the log is complete, and the next
       // snapshot may succeed.
       done.run(new Status(RaftError.EINTERNAL, "%s", e.toString()));
+    }
+  }
+
+  /**
+   * Gives the coordinator's snapshot files of its own. Its rows are few, but no file system can be
+   * opened without them, so they cannot be salvaged in part.
+   */
+  private void keepSecondCopy(String snapshot) {
+    if (group.equals(RaftGroupId.COORDINATOR)) {
+      try {
+        RocksDbFiles.unshare(Path.of(snapshot, STATE));
+      } catch (IOException e) {
+        log.warn(
+            "group {}: its snapshot still shares files with its rows: {}", group, e.toString());
+      }
     }
   }
 
@@ -326,6 +347,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
         store.restore(Path.of(reader.getPath(), STATE));
         applied = storedIndex(store);
       }
+      keepSecondCopy(reader.getPath());
       return true;
     } catch (IOException e) {
       log.error("group {}: the snapshot cannot be loaded", group, e);

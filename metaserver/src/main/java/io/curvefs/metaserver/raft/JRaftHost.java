@@ -297,12 +297,13 @@ public final class JRaftHost implements RaftHost {
     AtomicReference<@Nullable String> damage = new AtomicReference<>();
     Consumer<String> onDamage =
         problem -> {
-          if (damage.compareAndSet(null, problem)) {
-            watcher.onDamage(problem);
-          }
+          damage.set(problem);
+          watcher.onDamage(problem);
         };
     ReplicaRowStore store =
-        ReplicaRowStore.open(directory.resolve(STATE), resources, compactions, onDamage);
+        watcher.isDamaged()
+            ? ReplicaRowStore.openDamaged(directory.resolve(STATE), resources, onDamage)
+            : ReplicaRowStore.open(directory.resolve(STATE), resources, compactions, onDamage);
     GroupNodeOptions options = new GroupNodeOptions(addresses, guard);
     SnapshotThreshold threshold = new SnapshotThreshold(options, settings.snapshotEntriesMin());
     GroupStateMachine<O> machine;
@@ -318,9 +319,11 @@ public final class JRaftHost implements RaftHost {
               metrics,
               watcher,
               message -> {
-                if (damage.get()
-                    == null) { // otherwise the replica is repaired, and the others continue
+                String problem = damage.get();
+                if (problem == null) {
                   fatal.accept(message);
+                } else {
+                  watcher.onStoppedByDamage(problem);
                 }
               });
     } catch (RowStoreFailedException e) {
@@ -457,7 +460,9 @@ public final class JRaftHost implements RaftHost {
     String next = "start this server again, and it will repair them or say why it cannot";
     try {
       DamageMarker marker = new DamageMarker(logs);
-      if (marker.problem() == null) {
+      String known = marker.problem();
+      if (known == null
+          || (DamageMarker.isReadError(known) && !DamageMarker.isReadError(problem))) {
         marker.set(problem);
       }
     } catch (IOException e) {

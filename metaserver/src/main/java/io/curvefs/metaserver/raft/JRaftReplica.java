@@ -359,6 +359,11 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
   }
 
   @Override
+  public boolean isLastCopy() {
+    return !machine.hasOthers();
+  }
+
+  @Override
   public void verifyFiles(LongConsumer onRead) throws IOException {
     files.verify(onRead);
   }

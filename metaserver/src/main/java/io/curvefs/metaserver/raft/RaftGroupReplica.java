@@ -201,6 +201,9 @@ public interface RaftGroupReplica<O> extends AutoCloseable {
   /** Blocks until the current {@link #rows} are on disk, and no longer depend on the log. */
   void flushRows();
 
+  /** Whether this replica is its group's only member, as far as it has applied its log. */
+  boolean isLastCopy();
+
   /**
    * Verifies the files of the rows and of the Raft snapshot, without delaying writes.
    *

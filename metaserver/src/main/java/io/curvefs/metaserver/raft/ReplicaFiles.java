@@ -76,7 +76,7 @@ final class ReplicaFiles extends DefaultJRaftServiceFactory {
   /**
    * See {@link RaftGroupReplica#verifyFiles}. A checkpoint keeps the tables while they are read.
    */
-  void verify(LongConsumer onRead) throws IOException {
+  synchronized void verify(LongConsumer onRead) throws IOException {
     Path checkpoint = directory.resolve(JRaftHost.CHECK);
     LocalFiles.deleteTree(checkpoint);
     try {

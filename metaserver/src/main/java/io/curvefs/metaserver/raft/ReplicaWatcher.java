@@ -10,8 +10,19 @@ import java.io.IOException;
  */
 @FunctionalInterface
 public interface ReplicaWatcher {
-  /** Reports that the replica's files are damaged. The watcher must have the replica closed. */
+  /**
+   * Reports that the replica's files are damaged, each time that is found. The watcher must have
+   * the replica closed, unless it is the last copy of its group.
+   */
   void onDamage(String problem);
+
+  /** Reports that damage keeps the replica from applying entries, so that it has stopped. */
+  default void onStoppedByDamage(String problem) {}
+
+  /** Whether the replica is running although it is damaged. */
+  default boolean isDamaged() {
+    return false;
+  }
 
   /**
    * Reports that the replica has applied an entry with {@code LogEntry.check}.

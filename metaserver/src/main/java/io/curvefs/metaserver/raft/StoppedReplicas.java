@@ -10,6 +10,9 @@ import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RocksDbFiles;
 import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowSalvager;
+import io.curvefs.metaserver.store.RowStoreFailedException;
+import io.curvefs.metaserver.store.SalvageKeys;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.LogEntry;
@@ -60,6 +63,16 @@ public final class StoppedReplicas implements AutoCloseable {
       replicas.addDamaged(repairs.get(repairs.size() - 1).directory());
     }
     return replicas;
+  }
+
+  /** Verifies the rows, snapshot and vote in a replica's directory. Changes no file. */
+  public static void verify(Path directory) throws IOException {
+    RocksDbFiles.verifyClosed(directory.resolve(JRaftHost.STATE));
+    SnapshotFiles snapshot = SnapshotFiles.newest(directory);
+    if (snapshot != null) {
+      snapshot.verify(bytes -> {});
+    }
+    VoteFile.read(VoteFile.of(directory));
   }
 
   private void addDamaged(Path logs) throws IOException {
@@ -200,15 +213,75 @@ public final class StoppedReplicas implements AutoCloseable {
      */
     public ReplicaRowStore copyTo(
         Path target, LogEntryApplier<?> applier, SharedRocksDbMemory memory) throws IOException {
-      ReplicaRowStore copy = copySoundRows(target, memory);
+      return replay(copySoundRows(target, memory), applier);
+    }
+
+    /**
+     * Like {@link #copyTo}, for a replica whose rows and snapshot are both damaged. The copy has
+     * the rows that {@link RowSalvager} finds, and lacks the changes of the log that need other
+     * rows.
+     */
+    public ReplicaRowStore salvageTo(
+        Path target, LogEntryApplier<?> applier, SharedRocksDbMemory memory) throws IOException {
+      ReplicaRowStore copy = ReplicaRowStore.open(target, memory, damage -> {});
       try {
+        // The rows come first, because they have rewritten some of what the snapshot has lost.
+        if (!salvage(directory.resolve(JRaftHost.STATE), 0, copy, memory)
+            && snapshotFiles != null) {
+          var unused = salvage(snapshotFiles.rows(), snapshot.getLastIncludedIndex(), copy, memory);
+        }
+      } catch (IOException | RuntimeException e) {
+        copy.close();
+        throw e;
+      }
+      return replay(copy, applier);
+    }
+
+    /**
+     * Returns false, and copies nothing, if it is unknown which entries the rows include.
+     *
+     * @param knownIndex the last of those entries, or 0 if only the rows can tell
+     */
+    private boolean salvage(
+        Path rows, long knownIndex, ReplicaRowStore copy, SharedRocksDbMemory memory)
+        throws IOException {
+      try (RowSalvager salvager = new RowSalvager(rows, memory)) {
+        long index = Math.max(knownIndex, salvager.appliedIndex());
+        if (index == 0 || index < snapshot.getLastIncludedIndex()) {
+          return false;
+        }
+        salvager.copyTo(copy);
+        write(copy, new WriteSet(copy), index);
+        return true;
+      } catch (DamagedDataException e) {
+        report(e);
+        return false;
+      }
+    }
+
+    private static void write(ReplicaRowStore copy, WriteSet changes, long index) {
+      changes.put(RowKeys.appliedIndex(), ByteBuffer.allocate(Long.BYTES).putLong(index).array());
+      copy.write(changes);
+    }
+
+    /** Applies the rest of the log to a copy, which it closes on a failure. */
+    private ReplicaRowStore replay(ReplicaRowStore copy, LogEntryApplier<?> applier)
+        throws IOException {
+      try {
+        boolean hasLostRows = copy.get(SalvageKeys.marker()) != null;
         long applied = GroupStateMachine.storedIndex(copy);
+        if (hasLostRows && applied < logEnd) {
+          onDamage.accept(
+              "of the last %d entries in the Raft log of %s, those that need a lost row have no effect"
+                  .formatted(logEnd - applied, directory));
+        }
         if (logs != null && applied > lastIndex()) {
           onDamage.accept(
               "the rows in %s are at entry %d, but their Raft log ends at entry %d"
                   .formatted(directory, applied, lastIndex()));
         }
-        for (long index = applied + 1; index <= logEnd; index++) {
+        // Without rows, a log that has been cut is of no use, but is not damaged either.
+        for (long index = applied + 1; index <= logEnd && (applied > 0 || logStart <= 1); index++) {
           com.alipay.sofa.jraft.entity.LogEntry entry = entry(index);
           if (entry == null) {
             onDamage.accept(
@@ -218,15 +291,20 @@ public final class StoppedReplicas implements AutoCloseable {
           }
           WriteSet changes = new WriteSet(copy.writerView());
           LogEntry change = change(entry);
-          if (change != null) {
-            applier.apply(change, index, changes);
+          try {
+            if (change != null) {
+              applier.apply(change, index, changes);
+            }
+          } catch (RuntimeException e) {
+            if (!hasLostRows || e instanceof RowStoreFailedException) {
+              throw e;
+            }
+            changes = new WriteSet(copy); // the entry has met an inconsistency
           }
-          changes.put(
-              RowKeys.appliedIndex(), ByteBuffer.allocate(Long.BYTES).putLong(index).array());
-          copy.write(changes);
+          write(copy, changes, index);
         }
         if (GroupStateMachine.storedIndex(copy) == 0) {
-          throw new DamagedDataException("nothing in " + directory + " can be verified");
+          throw new DamagedDataException(directory + " has no complete state that can be verified");
         }
         return copy;
       } catch (IOException | RuntimeException e) {

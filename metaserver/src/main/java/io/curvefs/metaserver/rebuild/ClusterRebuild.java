@@ -10,11 +10,13 @@ import io.curvefs.metaserver.node.RaftTags;
 import io.curvefs.metaserver.raft.StoppedReplicas;
 import io.curvefs.metaserver.rebuild.RebuildReport.FileSystemRepairs;
 import io.curvefs.metaserver.rebuild.RebuildReport.GroupSource;
+import io.curvefs.metaserver.rebuild.RebuildReport.Salvage;
 import io.curvefs.metaserver.state.DataGroupStateMachine;
 import io.curvefs.metaserver.store.DamagedDataException;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.SalvageKeys;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.metaserver.store.SplitKeys;
 import io.curvefs.metaserver.store.WriteSet;
@@ -36,6 +38,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Rebuilds all Raft groups on one surviving metaserver, as their only member.
@@ -48,6 +51,7 @@ import java.util.function.LongConsumer;
 public final class ClusterRebuild implements AutoCloseable {
   private static final String STAGING = "rebuilding";
   private static final String SCRATCH = "scratch";
+  private static final String LOSSES = "losses";
   private static final long MEMORY_BYTES = 128L << 20;
 
   private final DataDirectory target;
@@ -58,6 +62,8 @@ public final class ClusterRebuild implements AutoCloseable {
   private final Set<String> damage = new LinkedHashSet<>();
   private final Map<Integer, ReplicaRowStore> stores = new TreeMap<>();
   private final SharedRocksDbMemory memory = new SharedRocksDbMemory(MEMORY_BYTES, MEMORY_BYTES);
+
+  private @Nullable Salvage salvage;
 
   private record Source(int server, StoppedReplicas.Replica replica, long term) {
     /** Compares logs as a Raft election does. */
@@ -112,13 +118,25 @@ public final class ClusterRebuild implements AutoCloseable {
     GroupReconciler reconciler = new GroupReconciler(changes, groups, clock);
     List<String> behindBackups = reconciler.yieldToLaterBackups();
     reconciler.finishTransactionsAndSkipIds();
-    reconciler.skipInodeNumbers(used);
-    int dropped = reconciler.dropUnknownFileSystems();
+    List<Integer> salvaged =
+        groups.values().stream().filter(RebuiltGroup::isSalvaged).map(RebuiltGroup::id).toList();
+    int dropped;
     List<FileSystemRepairs> repairs;
-    try (ReplicaRowStore scratch =
-        ReplicaRowStore.open(staging.resolve(SCRATCH), memory, damage -> {})) {
-      repairs = reconciler.repairFileSystems(new ScratchRows(scratch, scratch::write), progress);
+    try (ReplicaRowStore store =
+            ReplicaRowStore.open(staging.resolve(SCRATCH), memory, damage -> {});
+        LossList losses = salvaged.isEmpty() ? null : new LossList(staging.resolve(LOSSES))) {
+      ScratchRows scratch = new ScratchRows(store, store::write);
+      reconciler.repairSalvaged(scratch);
+      reconciler.skipInodeNumbers(used);
+      dropped = reconciler.dropUnknownFileSystems();
+      repairs = reconciler.repairFileSystems(scratch, progress, losses);
+      if (losses != null) {
+        salvage =
+            losses.summary(
+                salvaged, target.root().resolve("lost-files-" + clock.now().getSeconds()));
+      }
     }
+    groups.values().forEach(group -> group.deleteAll(SalvageKeys.marker()));
     LocalFiles.deleteTree(staging.resolve(SCRATCH));
     coordinator.write(changes);
 
@@ -137,7 +155,7 @@ public final class ClusterRebuild implements AutoCloseable {
     setMembers(servers, removedEarlier, removed);
     stores.values().forEach(ReplicaRowStore::flush);
     return new RebuildReport(
-        used, repairs, behindBackups, dropped, rejoining, removed, List.copyOf(damage));
+        used, repairs, behindBackups, dropped, rejoining, removed, List.copyOf(damage), salvage);
   }
 
   /**
@@ -205,6 +223,37 @@ public final class ClusterRebuild implements AutoCloseable {
     List<Source> candidates = new ArrayList<>(Objects.requireNonNull(sources.get(group)));
     candidates.sort(Source.LATEST_FIRST);
     Path path = staging.resolve(Integer.toString(group));
+    GroupSource best =
+        copyLatest(
+            group, candidates, path, (replica, next) -> replica.copyTo(next, applier, memory));
+    if (best == null) {
+      best =
+          copyLatest(
+              group, candidates, path, (replica, next) -> replica.salvageTo(next, applier, memory));
+    }
+    if (best != null) {
+      ReplicaRowStore rows = ReplicaRowStore.open(path, memory, problem -> {});
+      stores.put(group, rows);
+      // A part of the coordinator's rows would drop file systems, and accept revoked tokens.
+      if (group != RaftGroupId.COORDINATOR.value() || rows.get(SalvageKeys.marker()) == null) {
+        return best;
+      }
+    }
+    throw new IOException(
+        ("group %d is too damaged to be rebuilt (%s): add the data directories of other metaservers"
+                + " with --from, or return to a backup with 'curvefs recover' or 'curvefs restore'")
+            .formatted(group, String.join("; ", damage)));
+  }
+
+  private interface Copier {
+    ReplicaRowStore copy(StoppedReplicas.Replica replica, Path target) throws IOException;
+  }
+
+  /**
+   * Leaves the most recent copy of the candidates in a directory. Returns null if there is none.
+   */
+  private @Nullable GroupSource copyLatest(
+      int group, List<Source> candidates, Path path, Copier copier) throws IOException {
     GroupSource best = null;
     StoppedReplicas.LogPosition reached = new StoppedReplicas.LogPosition(0, 0);
     for (Source source : candidates) {
@@ -215,7 +264,7 @@ public final class ClusterRebuild implements AutoCloseable {
         break;
       }
       Path next = path.resolveSibling(group + ".next");
-      try (ReplicaRowStore rows = source.replica.copyTo(next, applier, memory)) {
+      try (ReplicaRowStore rows = copier.copy(source.replica, next)) {
         StoppedReplicas.LogPosition end = source.replica.endOf(rows);
         if (end.isAfter(reached)) {
           reached = end;
@@ -228,14 +277,7 @@ public final class ClusterRebuild implements AutoCloseable {
       }
       LocalFiles.deleteTree(next);
     }
-    if (best != null) {
-      stores.put(group, ReplicaRowStore.open(path, memory, problem -> {}));
-      return best;
-    }
-    throw new IOException(
-        ("group %d is too damaged to be rebuilt (%s): add the data directories of other metaservers"
-                + " with --from, or return to a backup with 'curvefs recover' or 'curvefs restore'")
-            .formatted(group, String.join("; ", damage)));
+    return best;
   }
 
   /** Makes this server the only member of every group. The balancer adds the others. */
@@ -262,6 +304,9 @@ public final class ClusterRebuild implements AutoCloseable {
   /** Atomically makes the prepared state the one from which the server starts next. */
   public void commit() throws IOException {
     closeStores();
+    if (salvage != null) {
+      LocalFiles.publish(staging.resolve(LOSSES), salvage.list());
+    }
     DataDirectoryRestorer.publishRebuilt(
         staging,
         target.root(),

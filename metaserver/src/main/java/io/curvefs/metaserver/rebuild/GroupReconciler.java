@@ -2,6 +2,7 @@ package io.curvefs.metaserver.rebuild;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.hold.HoldTable;
 import io.curvefs.metaserver.rebuild.RebuildReport.FileSystemRepairs;
 import io.curvefs.metaserver.rebuild.RebuildReport.GroupSource;
 import io.curvefs.metaserver.state.InodeNumbering;
@@ -32,10 +33,12 @@ import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Turns replicas that lag by different amounts into a state that a cluster could have had at one
- * instant. Each replica is consistent in itself, so only what spans groups needs a repair.
+ * instant. Unless it is salvaged, each replica is consistent in itself, so only what spans groups
+ * needs a repair.
  *
  * @param coordinator the rows of group 0, which receive its changes
  * @param groups the data groups, by id
@@ -43,6 +46,12 @@ import java.util.function.LongConsumer;
 record GroupReconciler(WriteSet coordinator, Map<Integer, RebuiltGroup> groups, WallClock clock) {
   /** Session ids follow the clock, but a burst of mounts may have run ahead of it. */
   private static final int SESSIONS_SKIPPED = 1 << 16;
+
+  /** Receives each path that the salvage of a group has affected. */
+  @FunctionalInterface
+  interface LossListener {
+    void onLoss(String fileSystem, String path, FileLoss loss);
+  }
 
   /**
    * Handles held backups that are more recent than a group's replica. Call it first.
@@ -93,10 +102,34 @@ record GroupReconciler(WriteSet coordinator, Map<Integer, RebuiltGroup> groups, 
         Math.max(cluster.getNextSession(), clock.idSeconds() + cluster.getSessionIdOffset());
     for (RebuiltGroup group : groups.values()) {
       group.rows().forEachRow(RowKeys.prepared(), row -> finish(group, row));
+      group.deleteAll(RowKeys.lock(new byte[0])); // only those of lost transactions are left
       Row newest = group.rows().lower(RowKeys.sessions(), RowKeys.session(Integer.MAX_VALUE));
       session = Math.max(session, newest == null ? 0 : RowKeys.numberOf(newest.key()));
     }
     coordinator.put(RowKeys.cluster(), cluster.setNextSession(session + SESSIONS_SKIPPED));
+  }
+
+  /**
+   * Makes the salvaged groups consistent in themselves. Every file system gets a hold, because a
+   * lost row may refer to any of its objects or blocks. Call it after the transactions are
+   * finished.
+   */
+  void repairSalvaged(ScratchRows scratch) {
+    for (FileSystem fileSystem : fileSystems()) {
+      if (fileSystem.getState() == FileSystem.State.ACTIVE
+          && groups.values().stream()
+              .anyMatch(
+                  group ->
+                      group.isSalvaged()
+                          && fileSystem.getPartitionGroupsList().contains(group.id()))) {
+        new SalvageRepair(fileSystem, groups, new FileLosses(fileSystem.getId(), scratch), clock)
+            .run();
+        if (fileSystem.hasVolumeStorage()) {
+          new VolumeSpaceRepair(fileSystem, coordinator, groups, scratch).run();
+        }
+        HoldTable.placeForSalvage(fileSystem, clock, coordinator);
+      }
+    }
   }
 
   /** Makes the partitions skip the inode numbers that lost replicas may have assigned. */
@@ -104,8 +137,9 @@ record GroupReconciler(WriteSet coordinator, Map<Integer, RebuiltGroup> groups, 
     for (GroupSource source : sources) {
       RebuiltGroup group = groups.get(source.group());
       if (group != null) {
-        WallClock saved =
-            () -> Objects.requireNonNullElse(source.lastChange(), Timestamp.getDefaultInstance());
+        Timestamp known =
+            group.isSalvaged() ? null : source.lastChange(); // its counters may be older
+        WallClock saved = () -> Objects.requireNonNullElse(known, Timestamp.getDefaultInstance());
         group.change(rows -> InodeNumbering.markRolledBack(rows, saved.idSeconds()));
       }
     }
@@ -125,9 +159,15 @@ record GroupReconciler(WriteSet coordinator, Map<Integer, RebuiltGroup> groups, 
     TransactionId id = prepared.parse(PreparedTransaction.parser()).getId();
     RebuiltGroup home = groups.get(id.getHomeGroup());
     boolean commit = home != null && home.rows().get(RowKeys.decision(id)) != null;
-    group.apply(
-        LogEntry.newBuilder()
-            .setFinish(FinishTransaction.newBuilder().setId(id).setCommit(commit)));
+    FinishTransaction.Builder finish = FinishTransaction.newBuilder().setId(id);
+    try {
+      group.apply(LogEntry.newBuilder().setFinish(finish.setCommit(commit)));
+    } catch (IllegalStateException e) {
+      if (!group.isSalvaged()) {
+        throw e;
+      }
+      group.apply(LogEntry.newBuilder().setFinish(finish.setCommit(false))); // it needs a lost row
+    }
   }
 
   /**
@@ -166,14 +206,17 @@ record GroupReconciler(WriteSet coordinator, Map<Integer, RebuiltGroup> groups, 
    * Repairs the active file systems. The coordinator finishes creating or deleting the others.
    *
    * @param progress receives the number of rows read so far in the current file system
+   * @param listener null unless a group is salvaged
    */
-  List<FileSystemRepairs> repairFileSystems(ScratchRows scratch, LongConsumer progress)
+  List<FileSystemRepairs> repairFileSystems(
+      ScratchRows scratch, LongConsumer progress, @Nullable LossListener listener)
       throws IOException {
     List<FileSystemRepairs> repairs = new ArrayList<>();
     for (FileSystem fileSystem : fileSystems()) {
       if (fileSystem.getState() == FileSystem.State.ACTIVE) {
         matchPartitions(fileSystem);
-        repairs.add(new NamespaceRepair(fileSystem, groups, scratch, clock, progress).run());
+        repairs.add(
+            new NamespaceRepair(fileSystem, groups, scratch, clock, progress, listener).run());
         new SharedObjectRepair(fileSystem.getId(), groups.values(), scratch).run();
       }
     }

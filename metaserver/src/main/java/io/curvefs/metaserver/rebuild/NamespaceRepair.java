@@ -2,6 +2,7 @@ package io.curvefs.metaserver.rebuild;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.rebuild.GroupReconciler.LossListener;
 import io.curvefs.metaserver.rebuild.RebuildReport.FileSystemRepairs;
 import io.curvefs.metaserver.state.InodeNumbering;
 import io.curvefs.metaserver.store.RowKeys;
@@ -21,6 +22,7 @@ import io.curvefs.proto.RemoveDentry;
 import io.curvefs.proto.Reparent;
 import io.curvefs.runtime.time.WallClock;
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -31,6 +33,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Makes a tree of a file system whose groups have applied different parts of its history.
@@ -50,12 +53,17 @@ final class NamespaceRepair {
    */
   private static final byte NAMES = 0x02;
 
+  /** The same for the names that are reported to the listener. */
+  private static final byte REPORTED = 0x05;
+
   private final FileSystem fileSystem;
   private final int id;
   private final Map<Integer, RebuiltGroup> groups;
   private final ScratchRows scratch;
   private final WallClock clock;
   private final LongConsumer progress;
+  private final FileLosses losses;
+  private final @Nullable LossListener listener;
   private final ByteString foundName;
   private final List<Link> removed = new ArrayList<>();
   private long removedCount;
@@ -90,13 +98,17 @@ final class NamespaceRepair {
    *
    * @param groups all data groups, without unfinished transactions
    * @param progress receives the number of rows read so far
+   * @param listener null unless a group is salvaged
    */
   NamespaceRepair(
       FileSystem fileSystem,
       Map<Integer, RebuiltGroup> groups,
       ScratchRows scratch,
       WallClock clock,
-      LongConsumer progress) {
+      LongConsumer progress,
+      @Nullable LossListener listener) {
+    this.listener = listener;
+    this.losses = new FileLosses(fileSystem.getId(), scratch);
     this.fileSystem = fileSystem;
     this.id = fileSystem.getId();
     this.groups = groups;
@@ -112,6 +124,9 @@ final class NamespaceRepair {
     used.forEach(group -> group.rows().forEachRow(RowKeys.dentries(id), this::sortByInode));
     used.forEach(this::matchInodes);
     breakCycles();
+    if (listener != null) {
+      reportLosses(listener);
+    }
     long[] marked = {0};
     used.forEach(group -> group.rows().forEachRow(RowKeys.pendingWrites(id), row -> marked[0]++));
     return new FileSystemRepairs(
@@ -122,6 +137,32 @@ final class NamespaceRepair {
         foundCount,
         foundCount == 0 ? "" : "/" + foundName.toStringUtf8(),
         marked[0]);
+  }
+
+  private byte[] reportedNames() {
+    return ByteBuffer.allocate(5).put(REPORTED).putInt(id).array();
+  }
+
+  /** Notes a name for {@link #reportLosses}, because its path is known only at the end. */
+  private void report(Link link, FileLoss loss) {
+    scratch.put(link.encode(reportedNames()), loss.name().getBytes(StandardCharsets.US_ASCII));
+  }
+
+  private void reportLosses(LossListener to) {
+    FileLoss ofRoot = losses.get(ROOT);
+    if (ofRoot != null) {
+      to.onLoss(fileSystem.getName(), "/", ofRoot);
+    }
+    byte[] prefix = reportedNames();
+    scratch
+        .view()
+        .forEachRow(
+            prefix,
+            row ->
+                to.onLoss(
+                    fileSystem.getName(),
+                    path(Link.decode(row.key(), prefix.length)),
+                    FileLoss.valueOf(new String(row.value(), StandardCharsets.US_ASCII))));
   }
 
   private RebuiltGroup group(int group) {
@@ -211,8 +252,18 @@ final class NamespaceRepair {
     if (inode.getNlink() == 0 || inode.getId() == ROOT || inode.getId() == foundDirectory) {
       return;
     }
+    FileLoss loss = listener == null ? null : losses.get(inode.getId());
+    if (loss != null) {
+      links.forEach(link -> report(link, loss));
+    }
+    if (loss == FileLoss.INCOMPLETE) {
+      links.forEach(this::removeName);
+      links.clear();
+    }
     if (links.isEmpty()) {
-      links.add(addToFound(inode.getId(), inode.getType()));
+      links.add(
+          addToFound(
+              inode.getId(), inode.getType(), loss == FileLoss.INCOMPLETE ? ".incomplete" : ""));
     }
     if (inode.getType() == FileType.DIRECTORY) {
       Link kept =
@@ -270,7 +321,7 @@ final class NamespaceRepair {
                 Link link = nameOf(at);
                 if (!walked.add(at)) {
                   removeName(link);
-                  setName(addToFound(at, FileType.DIRECTORY), link.parent);
+                  setName(addToFound(at, FileType.DIRECTORY, ""), link.parent);
                   break;
                 }
                 at = link.parent;
@@ -284,6 +335,9 @@ final class NamespaceRepair {
 
   private void discard(Link link) {
     removeName(link);
+    if (listener != null) {
+      report(link, FileLoss.LOST);
+    }
     if (removedCount++ < PATHS_MAX) {
       removed.add(link);
     }
@@ -315,11 +369,12 @@ final class NamespaceRepair {
                         .setType(link.type)));
   }
 
-  private Link addToFound(long inode, FileType type) {
+  private Link addToFound(long inode, FileType type, String suffix) {
     if (foundCount++ == 0) {
       createFoundDirectory();
     }
-    Link link = new Link(inode, foundDirectory, type, ByteString.copyFromUtf8("#" + inode));
+    Link link =
+        new Link(inode, foundDirectory, type, ByteString.copyFromUtf8("#" + inode + suffix));
     insertName(link);
     return link;
   }
@@ -333,24 +388,28 @@ final class NamespaceRepair {
             Objects.requireNonNull(group.rows().get(partition, Partition.parser())),
             /* hasEarlierHistory= */ true,
             clock.idSeconds());
-    Inode.Builder directory =
-        Inode.newBuilder()
-            .setId(foundDirectory)
-            .setType(FileType.DIRECTORY)
-            .setMode(FOUND_DIRECTORY_MODE)
-            .setNlink(2)
-            .setAtime(clock.now())
-            .setMtime(clock.now())
-            .setCtime(clock.now())
-            .setParent(ROOT)
-            .setGeneration(clock.idSeconds())
-            .setVersion(1);
+    Inode.Builder directory = newDirectory(foundDirectory, FOUND_DIRECTORY_MODE, clock);
     group.apply(
         id, Effect.newBuilder().setInsertInode(InsertInode.newBuilder().setInode(directory)));
     Link link = new Link(foundDirectory, ROOT, FileType.DIRECTORY, foundName);
     insertName(link);
     setName(link, ROOT);
     recountQuotas(foundDirectory);
+  }
+
+  /** Returns an empty directory of root, as a child of the root directory. */
+  static Inode.Builder newDirectory(long inode, int mode, WallClock clock) {
+    return Inode.newBuilder()
+        .setId(inode)
+        .setType(FileType.DIRECTORY)
+        .setMode(mode)
+        .setNlink(2)
+        .setAtime(clock.now())
+        .setMtime(clock.now())
+        .setCtime(clock.now())
+        .setParent(ROOT)
+        .setGeneration(clock.idSeconds())
+        .setVersion(1);
   }
 
   private void recountQuotas(long directory) {

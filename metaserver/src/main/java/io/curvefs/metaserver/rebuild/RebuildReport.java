@@ -1,6 +1,7 @@
 package io.curvefs.metaserver.rebuild;
 
 import io.curvefs.proto.Timestamp;
+import java.nio.file.Path;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -13,6 +14,7 @@ import org.jspecify.annotations.Nullable;
  * @param rejoiningServers the servers that keep their ids, and rejoin with an empty directory
  * @param removedServers the servers that need a new id
  * @param damage the defects that were found in the survivors' files
+ * @param salvage null unless a group has lost rows
  */
 public record RebuildReport(
     List<GroupSource> groups,
@@ -21,7 +23,17 @@ public record RebuildReport(
     int droppedFileSystems,
     List<Integer> rejoiningServers,
     List<Integer> removedServers,
-    List<String> damage) {
+    List<String> damage,
+    @Nullable Salvage salvage) {
+
+  /**
+   * What the groups that had no sound replica have lost.
+   *
+   * @param paths the number of affected paths
+   * @param firstLines the beginning of the list
+   * @param list the file in which the committed rebuild lists each of those paths with its loss
+   */
+  public record Salvage(List<Integer> groups, long paths, List<String> firstLines, Path list) {}
 
   /**
    * The replica from which a group was rebuilt.

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.metaserver.state.DataGroupStateMachine;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.SalvageKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.LogEntry;
@@ -23,6 +24,15 @@ record RebuiltGroup(int id, RowView rows, Consumer<WriteSet> writer, WallClock c
   long appliedIndex() {
     byte[] stored = rows.get(RowKeys.appliedIndex());
     return stored == null ? 0 : ByteBuffer.wrap(stored).getLong();
+  }
+
+  /** Whether the group may have lost rows. */
+  boolean isSalvaged() {
+    return rows.get(SalvageKeys.marker()) != null;
+  }
+
+  void deleteAll(byte[] prefix) {
+    rows.forEachRow(prefix, row -> change(changes -> changes.delete(row.key())));
   }
 
   /** Advances the applied index, and returns it. */

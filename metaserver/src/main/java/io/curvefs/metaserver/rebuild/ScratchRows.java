@@ -3,6 +3,7 @@ package io.curvefs.metaserver.rebuild;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /** Temporary sorted rows on disk, so that a repair's memory does not grow with the file system. */
 final class ScratchRows {
@@ -24,6 +25,10 @@ final class ScratchRows {
     if (++batchRows == BATCH_ROWS) {
       flush();
     }
+  }
+
+  byte @Nullable [] get(byte[] key) {
+    return batch.get(key);
   }
 
   /** Returns a view of all rows that were put so far. */

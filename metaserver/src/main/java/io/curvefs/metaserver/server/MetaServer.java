@@ -19,6 +19,7 @@ import io.curvefs.metaserver.integrity.ReplicaHealth;
 import io.curvefs.metaserver.membership.ClusterJoiner;
 import io.curvefs.metaserver.membership.ClusterMap;
 import io.curvefs.metaserver.membership.CoordinatorReplicaStarter;
+import io.curvefs.metaserver.membership.DamageHandler;
 import io.curvefs.metaserver.membership.EmptyReplicaGuard;
 import io.curvefs.metaserver.membership.HeartbeatSender;
 import io.curvefs.metaserver.membership.HostedGroups;
@@ -67,6 +68,7 @@ import java.io.IOException;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
@@ -210,7 +212,8 @@ public final class MetaServer implements AutoCloseable {
                     config.writeBufferBytes(),
                     config.raft(),
                     fatal),
-                damaged));
+                damaged,
+                rejoining));
     ReplicaHealth health =
         new ReplicaHealth(
             directory,
@@ -238,7 +241,9 @@ public final class MetaServer implements AutoCloseable {
                 map::mayHaveLeases,
                 map::mayHaveEarlierHistory,
                 health));
-    stopOnDamage(health, hosted, fatal);
+    DamageHandler damageHandler =
+        new DamageHandler(hosted, directory, resources.newPool("replica-stop", 1), fatal);
+    health.setDamageListener(damageHandler);
     List<HostPort> raftPeers =
         config.peers().entrySet().stream()
             .map(peer -> servers.raftName(peer.getKey(), peer.getValue()))
@@ -249,6 +254,11 @@ public final class MetaServer implements AutoCloseable {
     for (RaftGroupId known : directory.groups()) { // a non-empty log determines the members
       hosted.ensure(known, directory.isJoining() ? List.of() : raftPeers);
     }
+
+    resources
+        .add(scheduler.newScheduledPool("replica-verify", 1))
+        .scheduleWithFixedDelay(
+            damageHandler::runRound, 0, DamageHandler.ROUND_SECONDS, TimeUnit.SECONDS);
 
     ReplyBacklog replies = new ReplyBacklog(RPC_THREADS);
     int readerThreads = Math.max(READER_THREADS_MIN, scheduler.cores() / 2);
@@ -312,7 +322,8 @@ public final class MetaServer implements AutoCloseable {
         resources.add(
             new MaintenanceScheduler(
                 hosted::all,
-                map::activeFileSystems,
+                // An unreadable row may refer to any object or volume block, so none is freed.
+                () -> health.servesDamaged() ? Map.of() : map.activeFileSystems(),
                 map::isInUse,
                 finisher,
                 work,
@@ -494,28 +505,16 @@ public final class MetaServer implements AutoCloseable {
   }
 
   /** Opens the Raft logs, and replaces them with empty ones if they are damaged. */
-  private RaftHost openRaft(RaftHost.Config raft, DamagedReplicas damaged) throws IOException {
+  private RaftHost openRaft(
+      RaftHost.Config raft, DamagedReplicas damaged, EmptyReplicaGuard rejoining)
+      throws IOException {
+    damaged.verifyUnreadableLogs();
     try {
       return environment.raftHosts().open(raft);
     } catch (DamagedDataException e) {
-      damaged.onLogsDamaged(e);
+      damaged.onLogsDamaged(e, rejoining::othersCommit);
       return environment.raftHosts().open(raft);
     }
-  }
-
-  /** Stops damaged replicas on another thread, because the one that finds damage holds locks. */
-  private void stopOnDamage(ReplicaHealth health, HostedGroups hosted, Consumer<String> fatal) {
-    ExecutorService thread = resources.newPool("replica-stop", 1);
-    health.setDamageListener(
-        (replica, problem) ->
-            thread.execute(
-                () -> {
-                  try {
-                    hosted.stopDamaged(replica, problem);
-                  } catch (IOException e) {
-                    fatal.accept(String.valueOf(e.getMessage()));
-                  }
-                }));
   }
 
   /**

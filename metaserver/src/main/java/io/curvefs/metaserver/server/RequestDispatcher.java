@@ -13,6 +13,7 @@ import io.curvefs.metaserver.node.ServerMetrics;
 import io.curvefs.metaserver.service.NamespaceService;
 import io.curvefs.metaserver.service.SharedPoll;
 import io.curvefs.metaserver.service.ViewReader;
+import io.curvefs.metaserver.store.DamageMarker;
 import io.curvefs.metaserver.store.RowStoreClosedException;
 import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
@@ -231,9 +232,39 @@ record RequestDispatcher(
       group.countRequest();
     }
     try {
-      return withLeaderHint(id, leaders, () -> work.apply(group));
+      return withLeaderHint(
+          id,
+          leaders,
+          () ->
+              group.raft().isLastCopy()
+                  ? failIfLost(id, () -> work.apply(group))
+                  : work.apply(group));
     } catch (IllegalArgumentException e) {
       return RpcErrors.failedWith(ErrorCode.BAD_REQUEST, String.valueOf(e.getMessage()));
+    }
+  }
+
+  /** Fails a request at once if it needs a corrupt row, because no retry could succeed. */
+  private static <T> CompletableFuture<T> failIfLost(
+      RaftGroupId group, Supplier<CompletableFuture<T>> work) {
+    return started(work)
+        .exceptionallyCompose(
+            failure ->
+                RpcErrors.unwrap(failure) instanceof RowStoreFailedException failed
+                        && failed.isDamage()
+                        && !DamageMarker.isReadError(String.valueOf(failed.getMessage()))
+                    ? RpcErrors.failedWith(
+                        ErrorCode.EIO,
+                        "this part of the metadata of group %s is damaged: see 'curvefs cluster'"
+                            .formatted(group))
+                    : CompletableFuture.failedFuture(failure));
+  }
+
+  private static <T> CompletableFuture<T> started(Supplier<CompletableFuture<T>> work) {
+    try {
+      return work.get();
+    } catch (RowStoreClosedException | RowStoreFailedException e) {
+      return CompletableFuture.failedFuture(e);
     }
   }
 
@@ -245,21 +276,16 @@ record RequestDispatcher(
       RaftGroupId group,
       Function<RaftGroupId, Optional<ServerInfo>> leaders,
       Supplier<CompletableFuture<T>> work) {
-    CompletableFuture<T> answer;
-    try {
-      answer = work.get();
-    } catch (RowStoreClosedException | RowStoreFailedException e) {
-      answer = CompletableFuture.failedFuture(e);
-    }
-    return answer.exceptionallyCompose(
-        failure -> {
-          Throwable cause = RpcErrors.unwrap(failure);
-          return RpcErrors.failed(
-              cause instanceof NotLeaderException
-                      || cause instanceof RowStoreClosedException
-                      || (cause instanceof RowStoreFailedException failed && failed.isDamage())
-                  ? new NotLeaderException(leaders.apply(group).orElse(null))
-                  : cause);
-        });
+    return started(work)
+        .exceptionallyCompose(
+            failure -> {
+              Throwable cause = RpcErrors.unwrap(failure);
+              return RpcErrors.failed(
+                  cause instanceof NotLeaderException
+                          || cause instanceof RowStoreClosedException
+                          || (cause instanceof RowStoreFailedException failed && failed.isDamage())
+                      ? new NotLeaderException(leaders.apply(group).orElse(null))
+                      : cause);
+            });
   }
 }

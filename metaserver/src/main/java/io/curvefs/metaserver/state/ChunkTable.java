@@ -181,7 +181,7 @@ final class ChunkTable {
     inodes.setAllocated(inode, inode.getAllocated() - allocated(before) + allocated(after.build()));
   }
 
-  private static long allocated(Chunk chunk) {
+  static long allocated(Chunk chunk) {
     return VisibleExtents.of(chunk.getExtentsList()).allocated()
         + BlockExtentFunctions.blocks(chunk.getBlocksList()) * VolumeLayout.BLOCK_BYTES;
   }

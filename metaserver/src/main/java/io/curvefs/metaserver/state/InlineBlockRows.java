@@ -97,6 +97,27 @@ public record InlineBlockRows(RowView view, int fileSystem) {
     }
   }
 
+  /** Queues the upload of a block's row again, in a group that has lost rows. */
+  public static void requeue(WriteSet rows, int fileSystem, RowView.Row row, long logIndex) {
+    InlineBlock block = row.parse(InlineBlock.parser());
+    QueuedUpload.Builder upload =
+        QueuedUpload.newBuilder()
+            .setLogIndex(logIndex)
+            .setInode(RowKeys.inodeOf(row.key()))
+            .setSlice(block.getSlice())
+            .setLength(block.getData().size())
+            .setMayBeInBucket(true);
+    rows.forEachRow(
+        RowKeys.chunks(fileSystem, upload.getInode()),
+        chunk -> {
+          if (refersTo(chunk.parse(Chunk.parser()).getExtentsList(), block.getSlice())) {
+            upload.setChunk(RowKeys.chunkIndexOf(chunk.key()));
+          }
+        });
+    rows.delete(row.key());
+    add(rows, fileSystem, upload.build(), block);
+  }
+
   static void drop(WriteSet rows, DropInlineBlocks drop, long logIndex) {
     int fileSystem = drop.getFileSystem();
     for (QueuedUpload upload : drop.getUploadsList()) {

@@ -265,6 +265,11 @@ public final class InodeRowUpdater {
     return UsageAccounting.bytes(inode.getType(), inode.getLength(), inode.getExtras());
   }
 
+  /** Returns an inode's part of {@code Partition.bytes}. */
+  static long partitionBytesOf(InodeOrBuilder inode) {
+    return lengthOf(inode) + bytesPastEnd(inode);
+  }
+
   private static long lengthOf(InodeOrBuilder inode) {
     return inode.getType() == FileType.REGULAR && !inode.getExtras().hasSnapshot()
         ? inode.getLength()

@@ -26,10 +26,14 @@ record TrashTable(WriteSet rows, int fileSystem, InodeRowUpdater inodes) {
     if (new PendingWriteRows(rows, fileSystem).isEnabled()) {
       inode.getTrashedBuilder().setIndex(inodes.logIndex());
     }
+    index(inode);
+    inodes.writeChanged(inode);
+  }
+
+  void index(Inode.Builder inode) throws StalePlanException {
     rows.put(nameKey(inode), EMPTY_VALUE);
     rows.put(timeKey(inode), EMPTY_VALUE);
     inodes.countTrashed(inode, 1, inode.getAllocated());
-    inodes.writeChanged(inode);
   }
 
   /**

@@ -11,13 +11,28 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The file {@code damaged} in the directory of a replica or of the Raft logs. It holds the cause,
- * and keeps a server from using that directory after a restart. A repair moves the directory's
+ * so that a server still knows of the damage after a restart. A repair moves the directory's
  * contents into a subdirectory {@code damaged-MILLIS}, which is on the same disk even if the
  * directory is a symbolic link.
  */
 public record DamageMarker(Path directory) {
   private static final String FILE = "damaged";
   private static final Pattern ASIDE = Pattern.compile(FILE + "-\\d{1,18}");
+
+  /** The C library's text for EIO, which is all that RocksDB reports of it. */
+  private static final String READ_ERROR = "Input/output error";
+
+  /**
+   * Whether a problem is only that the disk has failed a request, so that the files may be sound.
+   */
+  public static boolean isReadError(String problem) {
+    return problem.contains(READ_ERROR);
+  }
+
+  /** Rewords a problem so that it is no {@linkplain #isReadError read error}, which could end. */
+  public static String asPermanent(String problem) {
+    return problem.replace(READ_ERROR, "persistent read errors");
+  }
 
   /** The contents that a repair has set aside, with their own marker. */
   public record SetAside(Path directory, long millis) {
@@ -63,7 +78,8 @@ public record DamageMarker(Path directory) {
    * Moves the directory's contents aside, and deletes those of earlier repairs. The directory stays
    * marked until {@link #clear}, so that nothing uses what a crash leaves of it.
    */
-  public void setAside(String problem, long nowMillis) throws IOException {
+  public void setAside(String cause, long nowMillis) throws IOException {
+    String problem = asPermanent(cause);
     set(problem);
     List<SetAside> earlier = repairs();
     if (!earlier.isEmpty()

@@ -53,6 +53,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
 
   private final Consumer<String> onDamage;
   private final Executor compactions;
+  private final boolean isDamaged;
   private TombstoneCompactor compactor;
   private Options options;
   private @Nullable RocksDB db;
@@ -64,6 +65,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
       RocksDB db,
       Executor compactions,
       Consumer<String> onDamage) {
+    this.isDamaged = options.disableAutoCompactions();
     this.onDamage = onDamage;
     this.directory = directory;
     this.resources = resources;
@@ -96,11 +98,34 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
       Executor compactions,
       Consumer<String> onDamage)
       throws IOException {
+    return open(directory, resources, resources.options(), compactions, onDamage);
+  }
+
+  /**
+   * Opens a store that is known to be damaged, and never compacts it. RocksDB would refuse all
+   * writes once a compaction has met a corrupt block.
+   */
+  public static ReplicaRowStore openDamaged(
+      Path directory, SharedRocksDbMemory resources, Consumer<String> onDamage) throws IOException {
+    return open(
+        directory,
+        resources,
+        resources.options().setDisableAutoCompactions(true),
+        task -> {},
+        onDamage);
+  }
+
+  private static ReplicaRowStore open(
+      Path directory,
+      SharedRocksDbMemory resources,
+      Options options,
+      Executor compactions,
+      Consumer<String> onDamage)
+      throws IOException {
     Files.createDirectories(directory);
     if (!Files.exists(directory.resolve(CURRENT))) {
       LocalFiles.deleteFiles(directory);
     }
-    Options options = resources.options();
     return new ReplicaRowStore(
         directory, resources, options, openDb(directory, options), compactions, onDamage);
   }
@@ -513,7 +538,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
       LocalFiles.force(directory);
       Files.move(current, directory.resolve(CURRENT), StandardCopyOption.ATOMIC_MOVE);
       LocalFiles.force(directory);
-      options = resources.options();
+      options = resources.options().setDisableAutoCompactions(isDamaged);
       db = openDb(directory, options);
       compactor = new TombstoneCompactor(db, compactions);
     } finally {

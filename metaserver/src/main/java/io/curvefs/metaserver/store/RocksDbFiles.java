@@ -2,9 +2,12 @@ package io.curvefs.metaserver.store;
 
 import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
+import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Set;
 import java.util.function.LongConsumer;
 import org.rocksdb.BlockBasedTableConfig;
@@ -16,7 +19,7 @@ import org.rocksdb.RocksDBException;
 import org.rocksdb.SstFileReader;
 import org.rocksdb.Status;
 
-/** Verifies the files of a RocksDB checkpoint, and tells damage from other failures of RocksDB. */
+/** Verifies the files of a RocksDB store, and tells damage from other failures of RocksDB. */
 public final class RocksDbFiles {
   /** Keeps RocksDB from loading the indexes and filters of all tables into memory. */
   private static final int OPEN_FILES_MAX = 20;
@@ -29,7 +32,7 @@ public final class RocksDbFiles {
     String message = String.valueOf(failure.getMessage());
     return (status != null && status.getCode() == Status.Code.Corruption)
         || message.contains("No such file")
-        || message.contains("Input/output error");
+        || DamageMarker.isReadError(message);
   }
 
   /** Converts a failure to a {@link DamagedDataException} if it shows damage. */
@@ -46,19 +49,11 @@ public final class RocksDbFiles {
    */
   public static void verifyManifest(Path checkpoint) throws IOException {
     Set<Path> unlisted = tables(checkpoint);
-    if (!Files.exists(checkpoint.resolve("CURRENT"))) {
-      throw new DamagedDataException(checkpoint.resolve("CURRENT") + " is missing");
-    }
-    try (Options options = new Options().setMaxOpenFiles(OPEN_FILES_MAX);
-        RocksDB db = RocksDB.openReadOnly(options, checkpoint.toString())) {
-      for (LiveFileMetaData listed : db.getLiveFilesMetaData()) {
-        Path table = checkpoint.resolve(Path.of(listed.fileName()).getFileName());
-        if (!unlisted.remove(table) || Files.size(table) != listed.size()) {
-          throw new DamagedDataException(table + " is missing or has the wrong size");
-        }
+    for (LiveFileMetaData listed : listedTables(checkpoint)) {
+      Path table = pathOf(listed, checkpoint);
+      if (!unlisted.remove(table) || Files.size(table) != listed.size()) {
+        throw new DamagedDataException(table + " is missing or has the wrong size");
       }
-    } catch (RocksDBException e) {
-      throw failure("cannot open " + checkpoint, e);
     }
     if (!unlisted.isEmpty()) {
       throw new DamagedDataException("the manifest in " + checkpoint + " omits " + unlisted);
@@ -73,18 +68,74 @@ public final class RocksDbFiles {
   public static void verify(Path checkpoint, LongConsumer onRead) throws IOException {
     verifyManifest(checkpoint);
     for (Path table : tables(checkpoint)) {
-      // verifyChecksum() skips the partitions of a filter. With a filter policy, open() reads them.
-      try (BloomFilter filter = new BloomFilter();
-          Options options =
-              new Options()
-                  .setTableFormatConfig(new BlockBasedTableConfig().setFilterPolicy(filter));
-          SstFileReader reader = new SstFileReader(options)) {
-        reader.open(table.toString());
-        reader.verifyChecksum();
-      } catch (RocksDBException e) {
-        throw failure("cannot verify " + table, e);
-      }
+      verifyTable(table);
       onRead.accept(Files.size(table));
+    }
+  }
+
+  /**
+   * Checks every block in the tables of a store that is closed. Unlike a checkpoint, it may have
+   * leftover tables, which are ignored. Changes no file.
+   */
+  public static void verifyClosed(Path store) throws IOException {
+    for (LiveFileMetaData listed : listedTables(store)) {
+      verifyTable(pathOf(listed, store));
+    }
+  }
+
+  private static List<LiveFileMetaData> listedTables(Path store) throws IOException {
+    if (!Files.exists(store.resolve("CURRENT"))) {
+      throw new DamagedDataException(store.resolve("CURRENT") + " is missing");
+    }
+    try (Options options = new Options().setMaxOpenFiles(OPEN_FILES_MAX);
+        RocksDB db = RocksDB.openReadOnly(options, store.toString())) {
+      return db.getLiveFilesMetaData();
+    } catch (RocksDBException e) {
+      throw failure("cannot open " + store, e);
+    }
+  }
+
+  static Path pathOf(LiveFileMetaData table, Path store) {
+    return store.resolve(Path.of(table.fileName()).getFileName());
+  }
+
+  /** Reads the disk itself, because the page cache may have a sound copy of a damaged block. */
+  private static void verifyTable(Path table) throws IOException {
+    // verifyChecksum() skips the partitions of a filter. With a filter policy, open() reads them.
+    try (BloomFilter filter = new BloomFilter();
+        Options options =
+            new Options()
+                .setUseDirectReads(allowsDirectReads(table))
+                .setTableFormatConfig(new BlockBasedTableConfig().setFilterPolicy(filter));
+        SstFileReader reader = new SstFileReader(options)) {
+      reader.open(table.toString());
+      reader.verifyChecksum();
+    } catch (RocksDBException e) {
+      throw failure("cannot verify " + table, e);
+    }
+  }
+
+  /** Some file systems, such as tmpfs before Linux 6.6, reject O_DIRECT. */
+  private static boolean allowsDirectReads(Path file) {
+    try {
+      FileChannel.open(file, LocalFiles.DIRECT).close();
+      return true;
+    } catch (IOException | UnsupportedOperationException e) {
+      return false;
+    }
+  }
+
+  /**
+   * Replaces the hard links among a checkpoint's tables with copies, so that one bad block cannot
+   * damage both the checkpoint and its store.
+   */
+  public static void unshare(Path checkpoint) throws IOException {
+    Path copy = checkpoint.resolve("table.new");
+    for (Path table : tables(checkpoint)) {
+      if ((int) Files.getAttribute(table, "unix:nlink") > 1) {
+        Files.copy(table, copy, StandardCopyOption.REPLACE_EXISTING);
+        LocalFiles.publish(copy, table);
+      }
     }
   }
 

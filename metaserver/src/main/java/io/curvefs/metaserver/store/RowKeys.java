@@ -24,7 +24,7 @@ public final class RowKeys {
   private static final byte PENDING_WRITE = 0x36;
   static final byte XATTR = 0x40;
   static final byte FILE_LOCKS = 0x41;
-  private static final byte PARTITION = 0x50;
+  static final byte PARTITION = 0x50;
   private static final byte RENAME_LOCK = 0x51;
   private static final byte QUOTA_USE = 0x52;
   static final byte RECOUNT = 0x53;

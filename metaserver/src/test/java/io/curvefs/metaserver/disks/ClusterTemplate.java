@@ -16,6 +16,9 @@ import java.util.stream.Stream;
  * @param acknowledged the files in {@link Age#KILLED}
  */
 record ClusterTemplate(Path directory, List<HostPort> addresses, List<String> acknowledged) {
+  /** The files of {@link Age#KILLED} that are in the tables of the rows. */
+  static final int FILES_IN_ROWS = 50;
+
   enum Age {
     /** Too old to catch up from the others' logs, and of an earlier term. */
     OLD,

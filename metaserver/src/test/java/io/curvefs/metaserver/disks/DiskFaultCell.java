@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.metaserver.disks.ClusterTemplate.Age;
 import io.curvefs.metaserver.disks.SupervisedCluster.Refusal;
+import io.curvefs.metaserver.disks.SupervisedCluster.ServesDamaged;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.rebuild.ClusterRebuild;
 import io.curvefs.metaserver.rebuild.RebuildReport;
@@ -89,6 +90,12 @@ record DiskFaultCell(Situation situation, StoredKind kind, DiskFault fault) {
       assertEachReplicaHasAllFiles(cluster, situation.victim);
     } catch (Refusal refusal) {
       return judge(refusal, cluster);
+    } catch (ServesDamaged damage) {
+      assertThat(situation.servers).as("only the last copy may serve: %s", damage).isOne();
+      int served = cluster.countServed();
+      cluster.stop(1);
+      return "served %d files, and %s"
+          .formatted(served, rebuild(cluster, Math.max(served, survivorsMin(cluster))));
     }
     for (int server : cluster.running()) {
       if (server != situation.victim) {
@@ -198,29 +205,46 @@ record DiskFaultCell(Situation situation, StoredKind kind, DiskFault fault) {
     }
     assertThat(situation.servers).as("a sound majority must repair: %s", refusal).isOne();
     assertThat(refusal).hasMessageContaining("curvefs cluster rebuild");
-    return rebuild(cluster);
+    return "refused, and " + rebuild(cluster, survivorsMin(cluster));
   }
 
-  /** Follows the advice of a single server that refuses to start. */
-  private static String rebuild(SupervisedCluster cluster) throws IOException {
+  /** Follows the advice of a single server, and checks how much survives. */
+  String rebuild(SupervisedCluster cluster, int survivorsMin) throws IOException {
     RebuildReport report;
     try (DataDirectory directory = DataDirectory.openStopped(cluster.data(1));
         ClusterRebuild rebuild = new ClusterRebuild(directory, Scheduler.SYSTEM)) {
       report = rebuild.prepare(List.of(), rows -> {});
       rebuild.commit();
     } catch (IOException e) {
+      assertThat(kind)
+          .as("only a group without any file is given up: %s", e)
+          .isEqualTo(StoredKind.GROUP_DIRECTORY);
       assertThat(e).hasMessageContainingAll("'curvefs recover'", "'curvefs restore'");
-      return "refused, and needs a backup";
+      return "needs a backup";
     }
     cluster.start(1);
     cluster.checkUntilSound();
-    List<String> files = cluster.listFiles();
-    if (files.containsAll(cluster.acknowledged())) {
-      return "refused, and rebuilt with all files";
+    List<String> all = cluster.acknowledged();
+    List<String> files = cluster.listFiles().stream().filter(all::contains).toList();
+    assertThat(files.size()).as("the files that survive").isGreaterThanOrEqualTo(survivorsMin);
+    if (files.size() < all.size()) {
+      assertThat(report.damage()).as("the report of a rebuild that loses files").isNotEmpty();
     }
-    assertThat(report.damage()).as("the report of a rebuild that loses files").isNotEmpty();
-    assertThat(files).isEqualTo(cluster.acknowledged().subList(0, files.size()));
-    return "refused, and rebuilt with the first " + files.size() + " files";
+    if (files.size() < all.size() && report.salvage() == null) {
+      assertThat(files).as("an earlier state").isEqualTo(all.subList(0, files.size()));
+    }
+    return "rebuilt with %d of %d files".formatted(files.size(), all.size());
+  }
+
+  /**
+   * Only a lost part of the log costs files, because the rows and the snapshot are separate copies.
+   */
+  private int survivorsMin(SupervisedCluster cluster) {
+    if (kind.name().startsWith("LOG_")
+        || (kind == StoredKind.GROUP_DIRECTORY && fault == DiskFault.OLD_COPY)) {
+      return ClusterTemplate.FILES_IN_ROWS;
+    }
+    return cluster.acknowledged().size();
   }
 
   /** Lists the files on one server. The check proves that the others have the same rows. */

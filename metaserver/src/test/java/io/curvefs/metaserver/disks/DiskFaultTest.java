@@ -14,6 +14,8 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -32,8 +34,9 @@ import org.junit.jupiter.api.io.TempDir;
 
 /**
  * Crosses every kind of file in a data directory with every disk fault, on real metaservers. After
- * each, every acknowledged file is there, or the server refuses to start and names the cause. The
- * cells {@code POWER_CUT} and {@code SOUND} test the opposite: sound data is never called damaged.
+ * each, every acknowledged file is there. A single server may instead name the cause, and a rebuild
+ * must then keep all files that the fault has not reached. The cells {@code POWER_CUT} and {@code
+ * SOUND} test the opposite: sound data is never called damaged.
  *
  * <p>The property {@code curvefs.test.cells} is a regular expression that selects the cells of the
  * long test, whose names are like {@code LEADER_STOPPED/LOG_WAL/FLIPPED_BIT}. Without it, see
@@ -49,6 +52,8 @@ class DiskFaultTest {
           "ALONE_STOPPED/(GROUP_DIRECTORY/MISSING|LOG_DIRECTORY/OLD_COPY)",
           "ALONE_RUNNING/ROWS_TABLE/FLIPPED_BIT",
           "LAGGING_PEER_RUNNING/SNAPSHOT_TABLE/FLIPPED_BIT",
+          "ONE_BIT/.*",
+          "READ_ERROR/(ALONE/SNAPSHOT_MANIFEST|ALL_THREE/.*)",
           "POWER_CUT/ALONE/(TORN_RECORD|RECORD_WITH_ZEROED_END)");
 
   private interface Scenario {
@@ -135,6 +140,13 @@ class DiskFaultTest {
     }
     cells.add(new Cell("SOUND/RESTORED", 3, true, (template, cluster) -> restore(cluster)));
     cells.add(new Cell("SOUND/MOVED", 3, true, DiskFaultTest::move));
+    cells.add(new Cell("ONE_BIT/SHARED_TABLE", 1, true, DiskFaultTest::flipSharedTable));
+    cells.add(new Cell("ONE_BIT/COMPACTED_TABLE", 1, true, DiskFaultTest::flipBeforeCompaction));
+    cells.add(new Cell("ONE_BIT/COORDINATOR", 1, true, DiskFaultTest::flipCoordinator));
+    for (StoredKind kind : ReadErrorCell.KINDS) {
+      cells.add(new Cell("READ_ERROR/ALONE/" + kind, 1, true, new ReadErrorCell(kind)::run));
+      cells.add(new Cell("READ_ERROR/ALL_THREE/" + kind, 3, true, new ReadErrorCell(kind)::run));
+    }
     for (Situation situation : Situation.values()) {
       for (StoredKind kind : StoredKind.values()) {
         for (DiskFault fault : DiskFault.values()) {
@@ -147,6 +159,81 @@ class DiskFaultTest {
       }
     }
     return cells;
+  }
+
+  /** Damages one block of many in a table that the rows share with the snapshot. */
+  private static String flipSharedTable(ClusterTemplate template, SupervisedCluster cluster)
+      throws IOException {
+    cluster.start(1);
+    cluster.createFiles(400);
+    cluster.takeSnapshots();
+    cluster.createFiles(1);
+    cluster.takeSnapshots();
+    cluster.stop(1);
+    DiskFault.FLIPPED_BIT.apply(
+        largest(StoredKind.SNAPSHOT_TABLE, cluster, 1), template.directory());
+    cluster.start(1);
+    cluster.startCheck(SupervisedCluster.DATA_GROUP);
+    cluster.awaitDamage();
+    cluster.stop(1);
+    cluster.start(1);
+
+    int served = cluster.countServed();
+
+    assertThat(served)
+        .as("all but one block of names")
+        .isBetween(380, cluster.acknowledged().size() - 1);
+    cluster.stop(1);
+    return new DiskFaultCell(
+            Situation.ALONE_STOPPED, StoredKind.SNAPSHOT_TABLE, DiskFault.FLIPPED_BIT)
+        .rebuild(cluster, served);
+  }
+
+  /** RocksDB refuses all writes once a compaction has met the damaged block. */
+  private static String flipBeforeCompaction(ClusterTemplate template, SupervisedCluster cluster)
+      throws IOException {
+    cluster.start(1);
+    cluster.createFiles(400);
+    cluster.takeSnapshots();
+    cluster.stop(1);
+    DiskFault.FLIPPED_BIT.apply(largest(StoredKind.ROWS_TABLE, cluster, 1), template.directory());
+    cluster.start(1);
+    for (int flushes = 0; DiskFaultCell.damageRecords(cluster.data(1)).isEmpty(); flushes++) {
+      assertThat(flushes).as("flushes without a compaction").isLessThan(20);
+      cluster.flushRows(1);
+      cluster.createFiles(1);
+    }
+
+    cluster.createFiles(5);
+
+    assertThat(cluster.exits()).isEmpty();
+    assertThat(cluster.countServed()).isBetween(380, cluster.acknowledged().size() - 1);
+    return "served";
+  }
+
+  /** The coordinator's snapshot shares no table with its rows, so nothing is lost. */
+  private static String flipCoordinator(ClusterTemplate template, SupervisedCluster cluster)
+      throws IOException {
+    cluster.start(1);
+    for (int snapshot = 0; snapshot < 2; snapshot++) {
+      cluster.createFiles(1);
+      cluster.takeSnapshots();
+    }
+    cluster.stop(1);
+    for (Path table : StoredKind.ROWS_TABLE.in(cluster.data(1))) {
+      if (table.startsWith(cluster.data(1).resolve("groups/0"))) {
+        DiskFault.ZEROED_BLOCK.apply(table, template.directory());
+      }
+    }
+    int all = cluster.acknowledged().size();
+    return new DiskFaultCell(Situation.ALONE_STOPPED, StoredKind.ROWS_TABLE, DiskFault.ZEROED_BLOCK)
+        .rebuild(cluster, all);
+  }
+
+  private static Path largest(StoredKind kind, SupervisedCluster cluster, int server)
+      throws IOException {
+    return Collections.max(
+        kind.in(cluster.data(server)), Comparator.comparingLong(file -> file.toFile().length()));
   }
 
   private static Scenario powerCut(PowerCut cut, int affected) {

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.disks;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.curvefs.id.InodeId;
@@ -30,6 +31,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.ListDirectory;
+import io.curvefs.proto.Lookup;
 import io.curvefs.proto.MoveReplicaRequest;
 import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.MutateRequest;
@@ -92,6 +94,13 @@ final class SupervisedCluster implements AutoCloseable {
   static final class Refusal extends RuntimeException {
     Refusal(IOException cause) {
       super(cause.getMessage(), cause);
+    }
+  }
+
+  /** Thrown by a check that has found damage in the last copy of a group, which still runs. */
+  static final class ServesDamaged extends RuntimeException {
+    ServesDamaged(String problem) {
+      super(problem);
     }
   }
 
@@ -375,6 +384,37 @@ final class SupervisedCluster implements AutoCloseable {
     return names;
   }
 
+  /** Returns how many of the acknowledged files a lookup finds. The others must fail with EIO. */
+  int countServed() {
+    int[] found = {0};
+    inSession(
+        session -> {
+          for (String name : acknowledged) {
+            ReadRequest request =
+                ReadRequest.newBuilder()
+                    .setTarget(session)
+                    .setLookup(
+                        Lookup.newBuilder()
+                            .setParent(InodeId.ROOT.value())
+                            .setName(ByteString.copyFromUtf8(name)))
+                    .build();
+            if (attempt(
+                    leaders.call(
+                        new RaftGroupId(DATA_GROUP),
+                        RpcMethod.READ,
+                        request,
+                        ReadReply.class,
+                        Deadline.in(WAIT_MAX)))
+                .isPresent()) {
+              found[0]++;
+            } else {
+              assertThat(lastFailure).contains("is damaged");
+            }
+          }
+        });
+    return found[0];
+  }
+
   boolean leads(int server, int group) {
     return hello(server).getReplicasList().stream()
         .anyMatch(replica -> replica.getGroup() == group && replica.getLeader());
@@ -410,6 +450,10 @@ final class SupervisedCluster implements AutoCloseable {
     }
   }
 
+  void flushRows(int server) {
+    running.get(server).replicas.get(DATA_GROUP).flushRows();
+  }
+
   long firstLogIndex(int server, int group) {
     return running.get(server).replicas.get(group).firstLogIndex();
   }
@@ -419,18 +463,43 @@ final class SupervisedCluster implements AutoCloseable {
    * digest. That includes the repair of whatever the checks find.
    */
   void checkUntilSound() {
-    await("all replicas to pass a check", () -> GROUPS.stream().allMatch(this::passesCheck));
+    await(
+        "all replicas to pass a check",
+        () -> {
+          boolean passes = GROUPS.stream().allMatch(this::passesCheck);
+          GROUPS.stream()
+              .flatMap(group -> integrity(group).stream())
+              .filter(replica -> replica.getServing() && !replica.getUnreadable())
+              .findAny()
+              .ifPresent(
+                  replica -> {
+                    throw new ServesDamaged(replica.getProblem());
+                  });
+          return passes;
+        });
   }
 
-  private boolean passesCheck(int group) {
-    awaitReady();
+  /** Waits until a server reports its replica of the data group as damaged. */
+  void awaitDamage() {
+    await(
+        "a damaged replica",
+        () -> integrity(DATA_GROUP).stream().anyMatch(one -> one.getState() == State.DAMAGED));
+  }
+
+  /** Returns the index of the check. */
+  @CanIgnoreReturnValue
+  long startCheck(int group) {
     ReconfigureGroupRequest.Builder request =
         ReconfigureGroupRequest.newBuilder()
             .setGroup(group)
             .setCheck(CheckReplicas.newBuilder().setBytesPerSecond(1L << 30));
-    long index =
-        call(group, RpcMethod.RECONFIGURE_GROUP, request, ReconfigureGroupReply.class)
-            .getCheckIndex();
+    return call(group, RpcMethod.RECONFIGURE_GROUP, request, ReconfigureGroupReply.class)
+        .getCheckIndex();
+  }
+
+  private boolean passesCheck(int group) {
+    awaitReady();
+    long index = startCheck(group);
     awaitReady();
     await(
         "the end of a check",

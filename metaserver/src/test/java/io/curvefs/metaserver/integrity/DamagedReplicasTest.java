@@ -10,12 +10,14 @@ import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.session.LeasePeriods;
+import io.curvefs.metaserver.store.DamageMarker;
 import io.curvefs.metaserver.store.DamagedDataException;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.FileTime;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -29,6 +31,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 class DamagedReplicasTest {
   private static final RaftGroupId GROUP = new RaftGroupId(1);
+  private static final String READ_ERROR = "While pread: 000012.sst: Input/output error";
   private static final long ROOM = 1L << 40;
 
   @TempDir Path root;
@@ -133,6 +136,66 @@ class DamagedReplicasTest {
   }
 
   @Test
+  void a_read_error_is_repaired_only_once_it_has_lasted() throws IOException {
+    DamagedReplicas damaged = openOneOfThree();
+    damaged.mark(GROUP, READ_ERROR);
+    damaged.onStillDamaged(GROUP, READ_ERROR);
+    now = now.plus(Duration.ofMinutes(1));
+    assertThat(damaged.repairable()).as("while a verification may still pass").isEmpty();
+
+    damaged.onStillDamaged(GROUP, READ_ERROR);
+
+    assertThat(damaged.repairable()).containsExactly(GROUP);
+  }
+
+  @Test
+  void only_a_read_error_ends_with_a_verification() throws IOException {
+    DamagedReplicas damaged = openOneOfThree();
+    damaged.mark(GROUP, READ_ERROR);
+    restart().onVerified(GROUP);
+    assertThat(restart().contains(GROUP)).isFalse();
+
+    damaged = restart();
+    damaged.mark(GROUP, READ_ERROR);
+    damaged.onStillDamaged(GROUP, "a bad block");
+    damaged.mark(GROUP, READ_ERROR);
+    restart().onVerified(GROUP);
+    assertThat(restart().repairable()).containsExactly(GROUP);
+  }
+
+  @Test
+  void a_replica_whose_files_were_set_aside_never_resumes() throws IOException {
+    DamagedReplicas damaged = openOneOfThree();
+    damaged.mark(GROUP, READ_ERROR);
+    damaged.setAside(GROUP);
+
+    restart().onVerified(GROUP);
+
+    assertThat(restart().repairable()).containsExactly(GROUP);
+  }
+
+  @Test
+  void unreadable_logs_are_given_up_only_after_a_while_and_if_the_others_commit()
+      throws IOException {
+    DamagedReplicas damaged = openOneOfThree();
+    Path log = Files.writeString(directory.logs().resolve("000004.log"), "entries");
+    DamagedDataException unreadable = new DamagedDataException(READ_ERROR);
+    new DamageMarker(directory.logs()).set(READ_ERROR);
+    Files.setLastModifiedTime(new DamageMarker(directory.logs()).file(), FileTime.from(now));
+    assertThatThrownBy(() -> damaged.onLogsDamaged(unreadable, group -> true))
+        .hasMessageContaining("start this server again");
+    now = now.plus(Duration.ofMinutes(1));
+    assertThatThrownBy(() -> damaged.onLogsDamaged(unreadable, group -> false))
+        .hasMessageContaining("start this server again");
+    assertThat(log).exists();
+
+    damaged.onLogsDamaged(unreadable, group -> true);
+
+    assertThat(log).doesNotExist();
+    assertThat(damaged.repairable()).as("a replica without its log").containsExactly(GROUP);
+  }
+
+  @Test
   void the_old_files_stay_for_a_week() throws IOException {
     DamagedReplicas damaged = openOneOfThree();
     damageAndRepair(damaged, "copy");
@@ -164,7 +227,9 @@ class DamagedReplicasTest {
     DamagedReplicas damaged = open("1=localhost:6700");
     Path log = Files.writeString(directory.logs().resolve("000004.log"), "entries");
 
-    assertThatThrownBy(() -> damaged.onLogsDamaged(new DamagedDataException("checksum mismatch")))
+    assertThatThrownBy(
+            () ->
+                damaged.onLogsDamaged(new DamagedDataException("checksum mismatch"), group -> true))
         .hasMessageContainingAll(
             "checksum mismatch", "curvefs cluster rebuild --data-dir " + root, "curvefs recover");
     assertThat(log).exists();

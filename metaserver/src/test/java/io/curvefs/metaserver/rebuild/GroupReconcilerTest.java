@@ -9,22 +9,28 @@ import io.curvefs.metaserver.rebuild.RebuildReport.FileSystemRepairs;
 import io.curvefs.metaserver.rebuild.RebuildReport.GroupSource;
 import io.curvefs.metaserver.state.InodeNumbering;
 import io.curvefs.metaserver.state.SharedSliceIndex;
+import io.curvefs.metaserver.state.SpaceAudit;
 import io.curvefs.metaserver.store.HoldKeys;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.SalvageKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.metaserver.testing.MemoryRows;
 import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.objectstore.BackupKeys;
 import io.curvefs.proto.AdmitSession;
+import io.curvefs.proto.AssignedBlockGroup;
 import io.curvefs.proto.BackupReferences;
+import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.ChangeLinks;
+import io.curvefs.proto.Chunk;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.Cluster;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.CreatePartition;
 import io.curvefs.proto.Decision;
+import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileSystem;
@@ -44,16 +50,21 @@ import io.curvefs.proto.PrepareTransaction;
 import io.curvefs.proto.RemoveDentry;
 import io.curvefs.proto.Reparent;
 import io.curvefs.proto.Slice;
+import io.curvefs.proto.SpaceCheck;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.HoldStates;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Random;
+import java.util.Set;
 import java.util.TreeMap;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -121,6 +132,159 @@ class GroupReconcilerTest {
     }
     assertThat(removed).isPositive();
     assertThat(found).isPositive();
+  }
+
+  @Test
+  void groups_that_lose_any_rows_become_a_tree_in_which_no_named_file_has_lost_data()
+      throws IOException {
+    Random random = new Random(2);
+    for (int i = 0; i < 80; i++) {
+      changeRandomly(random);
+    }
+    names.stream()
+        .filter(name -> name.type == FileType.REGULAR)
+        .map(Name::child)
+        .distinct()
+        .forEach(file -> commit(file, true));
+    Set<FileLoss> seen = EnumSet.noneOf(FileLoss.class);
+    for (int trial = 0; trial < 100; trial++) {
+      int cut = history.size();
+      survive(cut, cut, cut);
+      List<Long> before = inodes();
+      for (int group = 1; group <= 3; group++) {
+        List<RowView.Row> all = rows(group).scan(new byte[0], RowKeys.appliedIndex(), 10_000);
+        int first = random.nextInt(all.size());
+        lose(
+            group,
+            all.subList(first, Math.min(all.size(), first + random.nextInt(12))).stream()
+                .map(RowView.Row::key)
+                .toList());
+      }
+      List<Long> surviving = inodes();
+
+      seen.addAll(salvage().values());
+
+      assertThat(inodes()).containsAll(surviving);
+      for (int group = 1; group <= 3; group++) {
+        rows(group)
+            .forEachRow(
+                RowKeys.dentries(FS),
+                row -> {
+                  Dentry dentry = row.parse(Dentry.parser());
+                  boolean hasData =
+                      rows(groupOf(dentry.getChild())).get(RowKeys.chunk(FS, dentry.getChild(), 0))
+                          != null;
+                  assertThat(
+                          new String(RowKeys.nameOf(row.key()), StandardCharsets.UTF_8)
+                              .endsWith(".incomplete"))
+                      .isEqualTo(dentry.getType() == FileType.REGULAR && !hasData);
+                });
+        Partition partition = rows(group).get(RowKeys.partition(FS, group - 1), Partition.parser());
+        long next = InodeNumbering.next(partition, true, CLOCK.idSeconds());
+        assertThat(before).noneMatch(id -> groupOf(id) == groupOf(next) && id >= next);
+      }
+      assertThat(HoldStates.salvage(fileSystem().getHolds())).isPresent();
+    }
+    assertThat(seen)
+        .contains(
+            FileLoss.LOST, FileLoss.INCOMPLETE, FileLoss.LOST_ATTRIBUTES, FileLoss.LOST_NAMES);
+  }
+
+  @Test
+  void a_salvage_names_each_affected_path_and_no_other() throws IOException {
+    Name directory = create(ROOT, 2, FileType.DIRECTORY);
+    Name lost = create(directory.child, 2, FileType.REGULAR);
+    Name incomplete = create(directory.child, 2, FileType.REGULAR);
+    commit(incomplete.child, false);
+    commit(create(directory.child, 2, FileType.REGULAR).child, false);
+    survive(history.size(), history.size(), history.size());
+    lose(
+        2,
+        List.of(
+            RowKeys.inode(FS, directory.child),
+            RowKeys.inode(FS, lost.child),
+            RowKeys.chunk(FS, incomplete.child, 0)));
+
+    String path = "/" + directory.name;
+    assertThat(salvage())
+        .isEqualTo(
+            Map.of(
+                path,
+                FileLoss.LOST_ATTRIBUTES,
+                path + "/" + lost.name,
+                FileLoss.LOST,
+                path + "/" + incomplete.name,
+                FileLoss.INCOMPLETE));
+  }
+
+  @Test
+  void after_a_salvage_no_block_of_an_assigned_block_group_is_free() throws IOException {
+    long address = 1L << 48;
+    long own = create(ROOT, 1, FileType.REGULAR).child;
+    long borrowing = create(ROOT, 2, FileType.REGULAR).child;
+    survive(history.size(), history.size(), history.size());
+    FileSystem.Builder fileSystem = fileSystem().toBuilder();
+    fileSystem.getVolumeStorageBuilder().addVolumesBuilder().setNumber(1).setPoolSet("default");
+    coordinator.put(RowKeys.fileSystem(FS), fileSystem);
+    coordinator.put(
+        RowKeys.assignedBlockGroup(FS, address),
+        AssignedBlockGroup.newBuilder().setGroup(1).setBlocks(1000));
+    putBlocks(own, address + 10, 20); // all rows about space are lost
+    putBlocks(borrowing, address + 500, 30);
+    lose(1, List.of());
+
+    assertThat(salvage()).isEmpty();
+
+    SpaceCheck lender = SpaceAudit.check(rows(1), FS);
+    SpaceCheck borrower = SpaceAudit.check(rows(2), FS);
+    assertThat(List.of(lender.getUsed(), borrower.getUsed(), lender.getQuarantined()))
+        .containsExactly(20L, 30L, 950L);
+    assertThat(List.of(lender.getLoans(0).getLent(), borrower.getLoans(0).getBorrowed()))
+        .containsOnly(30L);
+  }
+
+  private void putBlocks(long file, long address, int count) {
+    survivor
+        .get(groupOf(file))
+        .change(
+            rows -> {
+              byte[] key = RowKeys.inode(FS, file);
+              rows.put(
+                  key,
+                  rows.get(key, Inode.parser()).toBuilder()
+                      .setLength(count * 4096L)
+                      .setAllocated(count * 4096L));
+              rows.put(
+                  RowKeys.chunk(FS, file, 0),
+                  Chunk.newBuilder()
+                      .addBlocks(BlockExtent.newBuilder().setAddress(address).setCount(count)));
+            });
+  }
+
+  private void lose(int group, List<byte[]> keys) {
+    survivor
+        .get(group)
+        .change(
+            rows -> {
+              keys.forEach(rows::delete);
+              rows.put(SalvageKeys.marker(), new byte[0]);
+            });
+  }
+
+  /** Returns the loss of each path. */
+  private Map<String, FileLoss> salvage() throws IOException {
+    Map<String, FileLoss> losses = new TreeMap<>();
+    MemoryRows rows = new MemoryRows();
+    ScratchRows scratch = new ScratchRows(rows, rows::write);
+    GroupReconciler reconciler = new GroupReconciler(coordinator, survivor, CLOCK);
+    reconciler.finishTransactionsAndSkipIds();
+    reconciler.repairSalvaged(scratch);
+    reconciler.skipInodeNumbers(
+        survivor.keySet().stream().map(group -> new GroupSource(group, 1, CLOCK.now())).toList());
+    reconciler.repairFileSystems(
+        scratch, count -> {}, (name, path, loss) -> losses.put(path, loss));
+    Invariants.check(FS, survivor.values().stream().map(RebuiltGroup::rows).toList());
+    return losses;
   }
 
   @Test
@@ -300,7 +464,7 @@ class GroupReconcilerTest {
   private static FileSystemRepairs repair(GroupReconciler reconciler) throws IOException {
     MemoryRows scratch = new MemoryRows();
     return reconciler
-        .repairFileSystems(new ScratchRows(scratch, scratch::write), rows -> {})
+        .repairFileSystems(new ScratchRows(scratch, scratch::write), rows -> {}, null)
         .get(0);
   }
 

@@ -473,6 +473,11 @@ final class SimulatedReplica<O> implements RaftGroupReplica<O> {
   }
 
   @Override
+  public boolean isLastCopy() {
+    return group.members().equals(List.of(name));
+  }
+
+  @Override
   public void verifyFiles(LongConsumer onRead) {} // a simulated disk has no files
 
   @Override

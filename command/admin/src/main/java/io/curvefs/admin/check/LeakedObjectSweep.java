@@ -24,6 +24,7 @@ import io.curvefs.proto.ScannedChunk;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.Slice;
 import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.slice.HoldStates;
 import io.curvefs.slice.ObjectDeletionPolicy;
 import io.curvefs.slice.ObjectDeletionPolicy.Verdict;
 import io.curvefs.slice.ObjectFacts;
@@ -168,6 +169,10 @@ public final class LeakedObjectSweep {
       String cluster = reads.reader().latestRouting().getClusterUuid();
       new BucketOwnership(store, fileSystem.getUuid(), cluster).requireNotRevoked();
       requireNoLaterHistory();
+      if (HoldStates.salvage(reads.reader().latestRouting().getFileSystem().getHolds())
+          .isPresent()) {
+        throw new IOException(HoldStates.explainSalvage(fileSystem.getName()));
+      }
       ofBucket = ofBucket.with(Fact.BUCKET_REVOKED, false);
     }
     Scheduler scheduler = reads.reader().scheduler();

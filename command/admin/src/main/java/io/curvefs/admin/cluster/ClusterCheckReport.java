@@ -82,12 +82,14 @@ public final class ClusterCheckReport {
     for (Replica replica : group.replicas()) {
       String damage = ReplicaIntegrityReport.damage(replica.server(), id, replica.problem());
       if (replica.result() == Result.NEEDS_ADMIN) {
-        lines.add(damage + ": " + ReplicaIntegrityReport.needsAdminAdvice(id));
+        lines.add(damage + ": " + ReplicaIntegrityReport.advice(replica.check()));
       } else if (replica.result() == Result.DAMAGED) {
         lines.add(
             "%s: %s; if they cannot elect one, see %s"
                 .formatted(
-                    damage, ReplicaIntegrityReport.REPAIR_ADVICE, ReplicaIntegrityReport.MANUAL));
+                    damage,
+                    ReplicaIntegrityReport.advice(replica.check()),
+                    ReplicaIntegrityReport.MANUAL));
       } else if (replica.result() == Result.REPAIRING || replica.result() == Result.REPAIRED) {
         lines.add(
             "the replica of group %d on server %d was damaged (%s), and is %s: check that server's disk"

@@ -200,6 +200,7 @@ public final class ClusterHealthReport {
   /** Not a problem, because rolling restarts wait for a healthy cluster. */
   private void noteBackups(FileSystemStatus status) {
     BackupStatusReport.laterHistory(status).ifPresent(notes::add);
+    BackupStatusReport.salvage(status).ifPresent(notes::add);
     BackupStatusReport.failure(status).ifPresent(notes::add);
     BackupStatusReport.holdLimitWarning(status).ifPresent(notes::add);
   }

@@ -67,7 +67,8 @@ final class GroupCheck {
    *
    * @param problem what is or was damaged; otherwise empty
    * @param appliedIndex its position in the log, but at most the index of the check
-   * @param check its report on this check or a later one; the default instance if there is none
+   * @param check its report on its damage, or on this check or a later one; the default instance if
+   *     there is none
    */
   record Replica(
       int server, Result result, String problem, long appliedIndex, ReplicaIntegrity check) {}
@@ -140,7 +141,8 @@ final class GroupCheck {
     Result result;
     String problem = "";
     if (own.getState() == ReplicaIntegrity.State.DAMAGED) {
-      result = own.getNeedsAdmin() ? Result.NEEDS_ADMIN : Result.DAMAGED;
+      result = own.getNeedsAdmin() || own.getServing() ? Result.NEEDS_ADMIN : Result.DAMAGED;
+      check = own;
       problem = own.getProblem();
     } else if (repair != null) {
       result = applied >= checkIndex ? Result.REPAIRED : Result.REPAIRING;

@@ -6,6 +6,7 @@ import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.metaserver.rebuild.RebuildReport;
 import io.curvefs.metaserver.rebuild.RebuildReport.FileSystemRepairs;
 import io.curvefs.metaserver.rebuild.RebuildReport.GroupSource;
+import io.curvefs.metaserver.rebuild.RebuildReport.Salvage;
 import io.curvefs.proto.Timestamp;
 import java.util.ArrayList;
 import java.util.List;
@@ -29,6 +30,15 @@ public record RebuildReportFormatter(RebuildReport report) {
             ? "Later changes that only the lost metaservers had will be lost."
             : "Later changes will be lost, if only the damaged files or lost metaservers had them.");
     lines.add("Group 0 has the file systems' settings, the tokens and their revocations.");
+    Salvage salvage = report.salvage();
+    if (salvage != null) {
+      lines.add(
+          "Raft groups %s have no sound replica, so only their readable rows are salvaged. That affects %d paths, which the rebuild lists in %s:"
+              .formatted(salvage.groups(), salvage.paths(), salvage.list()));
+      salvage.firstLines().forEach(line -> lines.add("  " + line));
+      lines.add(
+          "Extended attributes, items in the trash, and files whose names are lost too may be missing without being listed.");
+    }
     report.fileSystems().forEach(repairs -> describe(repairs, lines));
     for (String name : report.behindBackups()) {
       lines.add(
@@ -43,7 +53,7 @@ public record RebuildReportFormatter(RebuildReport report) {
     return String.join("\n", lines);
   }
 
-  private static void describe(FileSystemRepairs repairs, List<String> lines) {
+  private void describe(FileSystemRepairs repairs, List<String> lines) {
     String name = "'" + repairs.name() + "': ";
     if (repairs.removedNames() == 0 && repairs.foundInodes() == 0) {
       lines.add(name + "no name is lost between the groups");
@@ -51,7 +61,11 @@ public record RebuildReportFormatter(RebuildReport report) {
     if (repairs.removedNames() > 0) {
       lines.add(
           name + "names to remove, as their inodes are gone or moved: " + repairs.removedNames());
-      repairs.removedPaths().forEach(path -> lines.add("  " + path.replaceAll("\\p{Cntrl}", "?")));
+      if (report.salvage() == null) { // otherwise they are listed above
+        repairs
+            .removedPaths()
+            .forEach(path -> lines.add("  " + path.replaceAll("\\p{Cntrl}", "?")));
+      }
     }
     if (repairs.foundInodes() > 0) {
       lines.add(
@@ -67,7 +81,7 @@ public record RebuildReportFormatter(RebuildReport report) {
     if (repairs.isOnVolumes()) {
       lines.add(
           name
-              + "volume space is not repaired, so recently changed files may hold the data of"
+              + "on volumes, recently changed files may hold the data of"
               + " others. Unmount it everywhere, and mount only if 'curvefs fsck' passes");
     }
   }
@@ -85,20 +99,36 @@ public record RebuildReportFormatter(RebuildReport report) {
               .formatted(ClusterHealthReport.list(report.removedServers(), "and")));
     }
     steps.add("When 'curvefs cluster' says healthy, run 'curvefs fsck' for each file system.");
+    if (report.salvage() != null) {
+      steps.add(
+          "No space is freed until you accept the loss with 'curvefs fs release-held NAME'; see "
+              + ReplicaIntegrityReport.MANUAL
+              + ".");
+    }
     return "The Raft groups are rebuilt. Next:\n  " + String.join("\n  ", steps);
   }
 
   public JsonObject json() {
-    return new JsonObject()
-        .with("groups", report.groups().stream().map(RebuildReportFormatter::json).toList())
-        .with(
-            "file_systems",
-            report.fileSystems().stream().map(RebuildReportFormatter::json).toList())
-        .with("behind_backups", report.behindBackups())
-        .with("dropped_file_systems", report.droppedFileSystems())
-        .with("rejoining_servers", report.rejoiningServers())
-        .with("removed_servers", report.removedServers())
-        .with("damage", report.damage());
+    JsonObject json =
+        new JsonObject()
+            .with("groups", report.groups().stream().map(RebuildReportFormatter::json).toList())
+            .with(
+                "file_systems",
+                report.fileSystems().stream().map(RebuildReportFormatter::json).toList())
+            .with("behind_backups", report.behindBackups())
+            .with("dropped_file_systems", report.droppedFileSystems())
+            .with("rejoining_servers", report.rejoiningServers())
+            .with("removed_servers", report.removedServers())
+            .with("damage", report.damage());
+    Salvage salvage = report.salvage();
+    return salvage == null
+        ? json
+        : json.with(
+            "salvage",
+            new JsonObject()
+                .with("groups", salvage.groups())
+                .with("affected_paths", salvage.paths())
+                .with("list", salvage.list().toString()));
   }
 
   private static JsonObject json(GroupSource group) {

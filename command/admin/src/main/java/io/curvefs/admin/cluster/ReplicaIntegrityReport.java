@@ -19,7 +19,7 @@ import java.util.function.IntPredicate;
 public final class ReplicaIntegrityReport {
   static final String MANUAL = "'Damaged data' in docs/operating/recover.md";
 
-  static final String REPAIR_ADVICE =
+  private static final String REPAIR_ADVICE =
       "the server repairs it automatically once the other members have a leader";
 
   static final String DIFFERS_ADVICE =
@@ -38,7 +38,7 @@ public final class ReplicaIntegrityReport {
         lines.add(
             damage(server.id(), replica.getGroup(), replica.getProblem())
                 + ": "
-                + (replica.getNeedsAdmin() ? needsAdminAdvice(replica.getGroup()) : REPAIR_ADVICE)
+                + advice(replica)
                 + (hasLeader.test(replica.getGroup())
                     ? ""
                     : "; if the group cannot elect a leader, see " + MANUAL));
@@ -51,7 +51,25 @@ public final class ReplicaIntegrityReport {
     return lines;
   }
 
-  static String needsAdminAdvice(int group) {
+  /** Says what happens next to a damaged replica, or what the admin must do. */
+  static String advice(ReplicaIntegrity replica) {
+    String verified =
+        replica.getUnreadable() ? "the server keeps trying to read it; until that succeeds, " : "";
+    if (replica.getServing()) {
+      return verified
+          + "no other server has a copy, so calls that need the damaged rows fail, and no space is freed. To salvage the"
+          + " rest, stop the server and run 'curvefs cluster rebuild'; see "
+          + MANUAL;
+    }
+    if (replica.getNeedsAdmin()) {
+      return needsAdminAdvice(replica.getGroup());
+    }
+    return replica.getUnreadable()
+        ? "the server resumes it once it can read it, or else repairs it after a minute if the other members have a leader"
+        : REPAIR_ADVICE;
+  }
+
+  private static String needsAdminAdvice(int group) {
     return "this disk has failed too often, so replace it as in docs/operating/recover.md, or"
         + " delete groups/%d/damaged-* in the data directory to allow more repairs"
             .formatted(group);
@@ -127,7 +145,8 @@ public final class ReplicaIntegrityReport {
                         new JsonObject()
                             .with("group", replica.getGroup())
                             .with("problem", replica.getProblem())
-                            .with("needs_admin", replica.getNeedsAdmin()))
+                            .with("needs_admin", replica.getNeedsAdmin() || replica.getServing())
+                            .with("serving", replica.getServing()))
                 .toList())
         .with("differing_groups", integrity.differingGroups())
         .with(

@@ -30,8 +30,10 @@ record ReportedIntegrity(List<ReplicaIntegrity> replicas, List<ReplicaRepair> re
     return inState(ReplicaIntegrity.State.DAMAGED);
   }
 
+  /** Whether a replica is damaged, and therefore stopped. */
   boolean isDamaged(int group) {
-    return damaged().stream().anyMatch(replica -> replica.getGroup() == group);
+    return damaged().stream()
+        .anyMatch(replica -> replica.getGroup() == group && !replica.getServing());
   }
 
   List<Integer> differingGroups() {
@@ -47,7 +49,10 @@ record ReportedIntegrity(List<ReplicaIntegrity> replicas, List<ReplicaRepair> re
   /** Returns the number of replicas on which no check has ended yet, apart from damaged ones. */
   long unchecked() {
     return replicas.stream()
-        .filter(replica -> replica.getCheckedMillis() == 0 && !isDamaged(replica.getGroup()))
+        .filter(
+            replica ->
+                replica.getCheckedMillis() == 0
+                    && replica.getState() != ReplicaIntegrity.State.DAMAGED)
         .count();
   }
 

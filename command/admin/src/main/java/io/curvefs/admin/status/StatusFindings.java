@@ -187,6 +187,12 @@ public final class StatusFindings {
     String name = status.getFileSystem().getName();
     Duration age = Duration.ofSeconds(backup.getAgeSeconds());
     Duration interval = Duration.ofSeconds(backup.getIntervalSeconds());
+    BackupStatusReport.salvage(status)
+        .ifPresent(
+            line -> {
+              notes.remove(line);
+              problems.add(line);
+            });
     Optional<String> laterHistory = BackupStatusReport.laterHistory(status);
     if (laterHistory.isPresent()) {
       notes.remove(laterHistory.get());

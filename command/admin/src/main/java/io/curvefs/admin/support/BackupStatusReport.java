@@ -107,6 +107,13 @@ public final class BackupStatusReport {
         .map(backup -> BackupHistory.explain(status.getFileSystem(), backup));
   }
 
+  /** Returns a line if a rebuild has lost metadata, and the admin has not accepted that yet. */
+  public static Optional<String> salvage(FileSystemStatus status) {
+    FileSystem fileSystem = status.getFileSystem();
+    return HoldStates.salvage(fileSystem.getHolds())
+        .map(hold -> HoldStates.explainSalvage(fileSystem.getName()));
+  }
+
   /** Returns a line with the error of the last attempt, if it failed. */
   public static Optional<String> failure(FileSystemStatus status) {
     String name = status.getFileSystem().getName();

@@ -125,6 +125,9 @@ public record HoldService(Coordinator coordinator) {
     for (FileSystem fileSystem : tables.fileSystems()) {
       long limit = HoldStates.limit(fileSystem.getHolds()).toMillis();
       for (ObjectHold hold : fileSystem.getHolds().getHoldsList()) {
+        if (hold.getKind() == ObjectHold.Kind.SALVAGE) {
+          continue; // only an admin can accept the loss
+        }
         long age = now - hold.getPlacedMillis();
         if (hold.getComplete()) {
           // without ownership, the collector could not delete the objects

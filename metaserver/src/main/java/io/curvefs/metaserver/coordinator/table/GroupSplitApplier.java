@@ -16,6 +16,7 @@ import io.curvefs.proto.GroupSplit;
 import io.curvefs.proto.PartitionId;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.HoldStates;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -84,7 +85,10 @@ public final class GroupSplitApplier {
         return "file system '%s' is on volumes, and a group with a partition on volumes stays whole"
             .formatted(name);
       }
-      if (fileSystem.getHolds().getHoldsList().stream().anyMatch(hold -> !hold.getComplete())) {
+      if (HoldStates.salvage(fileSystem.getHolds()).isPresent()) {
+        return HoldStates.explainSalvage(name);
+      }
+      if (HoldStates.suspendsCollection(fileSystem.getHolds())) {
         return "a backup or snapshot of '%s' is being taken: wait until it has finished"
             .formatted(name);
       }

@@ -1,0 +1,157 @@
+package io.curvefs.e2e.recovery;
+
+import static io.curvefs.e2e.fixture.InProcessCommand.curvefs;
+import static io.curvefs.localcluster.LocalClusterArguments.line;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.e2e.fixture.Await;
+import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.e2e.fixture.Storage;
+import java.io.IOException;
+import java.io.RandomAccessFile;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/**
+ * Bits flip in the only copy of a group, which has a file system in a bucket and one on a volume.
+ */
+@Tag("extended")
+@Timeout(600)
+class SalvageTest {
+  private static final int FILES = 400;
+  private static final Duration TIMEOUT = Duration.ofMinutes(2);
+
+  /** Long random names and attributes spread the rows over many blocks. */
+  private static final String FILL =
+      """
+      python3 -c '
+      import os
+      for number in range(%d):
+          os.makedirs(f"data/{number // 50}", exist_ok=True)
+          name = f"data/{number // 50}/{os.urandom(60).hex()}"
+          with open(name, "w") as file: file.write(name)
+      '
+      head -c 200001 /dev/urandom > trashed; rm trashed
+      """
+          .formatted(FILES);
+
+  @Test
+  void
+      all_files_outside_the_damaged_blocks_survive_and_no_space_is_freed_until_the_loss_is_accepted()
+          throws IOException {
+    try (Cluster cluster = new Cluster(1, List.of("--groups", "1"))) {
+      cluster.createFileSystem(Storage.BUCKET, "train", "--trash", "1d");
+      cluster.createFileSystem(Storage.VOLUME, "fast");
+      Mount train = cluster.mount("train", "cache_size=0");
+      Mount fast = cluster.mount("fast", "cache_size=0");
+      Shell.bash(train.root(), FILL);
+      Shell.bash(fast.root(), FILL);
+      cluster.run(line("quota", "set", "train", "/data", "--bytes", "1G")).ok();
+      curvefs("snapshot", "create", train.path("data/0"), "first").ok();
+      cluster.awaitUploads("train");
+      Map<Mount, List<String>> names = Map.of(train, names(train), fast, names(fast));
+      Mount.unmountAll(train, fast);
+
+      // This rebuild has nothing to salvage. It gives the group a snapshot, and cuts its log.
+      assertThat(rebuild(cluster)).doesNotContain("salvaged");
+
+      cluster.metaserver(1).stop();
+      Path group = cluster.dataDirectory(1).resolve("groups/1");
+      Path inSnapshot = largestTable(group.resolve("snapshot"));
+      Path inRows = largestTable(group.resolve("state"));
+      flipBits(inSnapshot);
+      if (!Files.isSameFile(inSnapshot, inRows)) { // RocksDB has compacted the rows meanwhile
+        flipBits(inRows);
+      }
+      cluster.startMetaserver(1);
+
+      assertThat(cluster.run(line("cluster", "check")).out())
+          .contains("is damaged", "curvefs cluster rebuild");
+      assertThat(cluster.metaserver(1).isAlive()).isTrue();
+      assertThat(cluster.run(line("cluster")).exit()).isOne();
+
+      List<Path> objects = cluster.objects();
+      assertThat(rebuild(cluster)).contains("only their readable rows are salvaged");
+      String list = Shell.bash(cluster.dataDirectory(1), "cat lost-files-*");
+      Mount.mountAll(train, fast);
+      Shell.bash(fast.root(), "head -c 8M /dev/urandom > new");
+      fast.dropCaches();
+      int lost = 0;
+      for (Mount mount : List.of(train, fast)) {
+        for (String name : names.get(mount)) {
+          if (Files.exists(mount.path(name))) {
+            assertThat(mount.path(name)).hasContent(name);
+          } else {
+            lost++;
+            String directory = "/" + Path.of(name).getParent();
+            assertThat(list)
+                .containsAnyOf(
+                    mount.fileSystem() + ":/" + name + "\t",
+                    mount.fileSystem() + ":" + directory + "\t");
+          }
+        }
+        assertThat(cluster.fsck(mount.fileSystem()).ok().out()).contains("is consistent");
+      }
+      assertThat(lost).isBetween(1, FILES);
+      cluster.run(line("quota", "check", "train")).ok();
+
+      assertThat(cluster.run(line("gc", "train", "--delete", "--age", "1s", "--force")).err())
+          .contains("fs release-held train");
+      assertThat(cluster.run(line("status")).out()).contains("'train' frees no space");
+      assertThat(cluster.objects())
+          .containsAll(objects.stream().filter(key -> key.toString().contains("/data/")).toList());
+      cluster.fs("release-held", "train").ok();
+      assertThat(cluster.run(line("status")).out()).doesNotContain("'train' frees no space");
+      cluster.run(line("gc", "train", "--delete", "--age", "1s", "--force")).ok();
+      for (String name : names.get(train)) {
+        if (Files.exists(train.path(name))) {
+          assertThat(train.path(name)).hasContent(name);
+        }
+      }
+    }
+  }
+
+  private static List<String> names(Mount mount) {
+    return Shell.bash(mount.root(), "find data -type f").lines().toList();
+  }
+
+  private static String rebuild(Cluster cluster) {
+    cluster.metaserver(1).stop();
+    String report =
+        curvefs("cluster", "rebuild", "--data-dir", cluster.dataDirectory(1), "--yes").ok().out();
+    cluster.startMetaserver(1);
+    Await.until("a healthy cluster", TIMEOUT, () -> cluster.run(line("cluster")).exit() == 0);
+    return report;
+  }
+
+  private static Path largestTable(Path directory) throws IOException {
+    try (Stream<Path> files = Files.walk(directory)) {
+      return files
+          .filter(file -> file.toString().endsWith(".sst"))
+          .max(Comparator.comparingLong(file -> file.toFile().length()))
+          .orElseThrow();
+    }
+  }
+
+  private static void flipBits(Path file) throws IOException {
+    try (RandomAccessFile table = new RandomAccessFile(file.toFile(), "rw")) {
+      for (int percent : List.of(8, 50, 90)) {
+        long offset = table.length() * percent / 100;
+        table.seek(offset);
+        int old = table.read();
+        table.seek(offset);
+        table.write(old ^ 1);
+      }
+    }
+  }
+}
