@@ -9,7 +9,7 @@ import os
 import sys
 import time
 
-TREE, WARMUP = "system.curvefs.tree.", "system.curvefs.warmup."
+TREE = "system.curvefs.tree."
 PIECE = 60 << 10
 uid = int(sys.argv[1])
 os.setgroups([])
@@ -41,11 +41,22 @@ def start_warmup(number):
     else:  # the window holds most of the files, and there is no reader
         request["windowBytes"] = int(sys.argv[2]) * 2
         paths = b"".join(b"/data/%d\0" % i for i in range(100)) * (int(sys.argv[2]) // 100)
-    token, upload = b"t%d" % number, json.dumps(request).encode() + b"\0" + paths
-    for at in range(0, len(upload), PIECE):
-        os.setxattr(".", WARMUP + "part", token + b"\n" + upload[at:at + PIECE])
-    os.setxattr(".", WARMUP + "add", token)
-    return json.loads(os.getxattr(".", WARMUP + "answer." + token.decode()))["refusal"]
+    job = f"{uid}-warmup-{number}"
+    os.setxattr(".", TREE + "start." + job, b"\x08\x01" + field(250))
+    unsent[job] = memoryview(json.dumps(request).encode() + b"\0" + paths)
+    while unsent[job]:
+        send(job)
+    del unsent[job]
+    while True:
+        try:
+            os.setxattr(".", TREE + "input." + job, b"")
+            break
+        except OSError as e:
+            if e.errno != errno.EBUSY:
+                raise
+    while not (status := os.getxattr(".", TREE + "status." + job)).startswith(bytes([8, 1])):
+        time.sleep(0.002)
+    return None if field(1, b"warmup") in status else status
 
 
 DRY_RUN = field(5, bytes([6 << 3, 1]))
@@ -122,12 +133,10 @@ def poll():
             del unsent[job]
 
 
-start_tree_jobs()
 for count in itertools.count():
     if refusal := start_warmup(count):
         break
-    if count % 16 == 0:
-        poll()
+start_tree_jobs()
 poll()
 start_tree_jobs()
 print(len(unsent), "tree jobs;", refusal, flush=True)

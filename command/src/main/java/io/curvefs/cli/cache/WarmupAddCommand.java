@@ -144,21 +144,8 @@ final class WarmupAddCommand implements Callable<Integer> {
               windowBytes);
       WarmupJobRequest wanted = storage == null ? named.withDefaultTiers() : named;
       id = given.submit(warmups, threads == null ? wanted.withAutoThreads() : wanted);
-      if (wanted.optionalTier() != null) {
-        warnIfMemcachedIsIgnored(warmups, id);
-      }
     }
     return detached ? detach(warmups, id) : watch(warmups, id);
-  }
-
-  private static void warnIfMemcachedIsIgnored(WarmupControlClient warmups, int id)
-      throws IOException {
-    if (warmups.job(id).filter(job -> job.request().optionalTier() == null).isPresent()
-        && warmups.mount().statistics().getOrDefault("curvefs.memcached.servers", 0.0) > 0) {
-      System.err.println(
-          "curvefs: warning: the mount runs an older version, which may not fill memcached: pass"
-              + " --storage both, or run 'curvefs upgrade' on it");
-    }
   }
 
   private @Nullable String list() {

@@ -78,13 +78,14 @@ record WarmupPaths(
 
   /** Starts a job for the paths, and returns its number. */
   int submit(WarmupControlClient mount, WarmupJobRequest request) throws IOException {
-    JobSubmission submission = mount.request(request);
-    firstOrLast(
-        path -> {
-          submission.addPath(path);
-          return false;
-        });
-    return submission.begin();
+    try (JobSubmission submission = mount.request(request)) {
+      firstOrLast(
+          path -> {
+            submission.addPath(path);
+            return false;
+          });
+      return submission.begin();
+    }
   }
 
   /** Returns the first path that matches, or else the last one. */

@@ -7,13 +7,13 @@ import io.curvefs.client.control.WarmupControlClient;
 import io.curvefs.client.control.warmup.WarmupJobKind;
 import io.curvefs.client.control.warmup.WarmupJobState;
 import io.curvefs.client.control.warmup.WarmupJobStatus;
-import io.curvefs.client.control.warmup.WarmupProtocol.ResultPage;
 import io.curvefs.client.control.warmup.WarmupSubtree;
 import io.curvefs.client.control.warmup.WarmupTierUsage;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.client.warmup.WarmupJobs.ResultPageSource;
+import io.curvefs.proto.TreeProblem;
+import io.curvefs.proto.WarmupReply;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
@@ -181,31 +181,36 @@ record WarmupStatusPrinter(WarmupControlClient mount, WarmupJobStatus job) {
     boolean accept(byte[] path, String reason) throws IOException;
   }
 
+  /** Reads pages of a job's failed or skipped files. */
+  @FunctionalInterface
+  private interface ResultPageSource {
+    WarmupReply read(int job, long offset) throws IOException;
+  }
+
   /** Visits the failed or skipped files. Returns false if the visitor stopped early. */
   private boolean visit(ResultPageSource source, FileOutcomeVisitor visitor) throws IOException {
 
     long offset = 0;
     do {
-      ResultPage records = source.read(job.id(), offset);
-      for (int i = 0; i < records.paths().size(); i++) {
-        byte[] path = hostPath(records.paths().get(i));
-        if (!visitor.accept(path, records.reasons().get(i))) {
+      WarmupReply records = source.read(job.id(), offset);
+      for (TreeProblem file : records.getPathsList()) {
+        if (!visitor.accept(hostPath(file.getPath()), file.getDetail())) {
           return false;
         }
       }
-      offset = records.next();
+      offset = records.getNextOffset();
     } while (offset != 0);
     return true;
   }
 
   private void printFailures() throws IOException {
 
-    ResultPage records = mount.failed(job.id(), 0);
-    int named = Math.min(NAMED_MAX, records.paths().size());
+    WarmupReply records = mount.failed(job.id(), 0);
+    int named = Math.min(NAMED_MAX, records.getPathsCount());
     for (int i = 0; i < named; i++) {
-      byte[] path = hostPath(records.paths().get(i));
+      byte[] path = hostPath(records.getPaths(i).getPath());
       System.err.println(
-          "failed: " + text(path) + ": " + TerminalEscaper.escape(records.reasons().get(i)));
+          "failed: " + text(path) + ": " + TerminalEscaper.escape(records.getPaths(i).getDetail()));
     }
     if (job.filesFailed() > named) {
       System.err.println(

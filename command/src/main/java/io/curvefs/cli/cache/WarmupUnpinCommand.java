@@ -31,8 +31,11 @@ final class WarmupUnpinCommand implements Callable<Integer> {
         new WarmupControlClient(MountControlClient.containing(directory.toAbsolutePath()));
     WarmupJobRequest unpin =
         WarmupJobRequest.of(WarmupJobKind.UNPIN, directory.toString(), WarmupTierSelection.DISK);
-    WarmupJobStatus job =
-        WarmupProgressDisplay.awaitDone(mount, mount.request(unpin).begin()).job();
+    int id;
+    try (WarmupControlClient.JobSubmission submission = mount.request(unpin)) {
+      id = submission.begin();
+    }
+    WarmupJobStatus job = WarmupProgressDisplay.awaitDone(mount, id).job();
     System.out.println(ByteSize.text(job.bytesDone()) + " unpinned");
     return 0;
   }

@@ -61,7 +61,6 @@ record PermittedGrowth(String pattern, long max, String limit) {
               "SavedWarmupJob|Warmup(JobRequest|JobStatus|Owner|Share|TierUsage)",
               2 * 64,
               "WarmupJobs.ENDED_MAX"),
-          mount("WarmupJobs.Upload|AddResponse", 256, "WarmupControlHandler.RESPONSES_MAX"),
           mount(
               "SessionRequestSlots(.RequestSlot)?|ChangeSignal|RaftGroupId",
               3 * 256,

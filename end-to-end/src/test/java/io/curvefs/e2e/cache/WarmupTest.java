@@ -1,8 +1,8 @@
 package io.curvefs.e2e.cache;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.client.control.TreeProtocol;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
@@ -11,6 +11,7 @@ import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Warmup;
+import io.curvefs.proto.WarmupQuery;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -379,15 +380,16 @@ class WarmupTest {
         .isEqualTo(10);
   }
 
-  /** What another user gets, or why not; the way to the mount is not open to it. */
-  private static String asOther(String groups, String attribute) {
+  /** The text in another user's reply; the way to the mount is not open to it. */
+  private static String asOther(String groups, WarmupQuery.Builder query) {
     return Shell.bash(
         readOnly.root(),
         "setpriv --reuid=65534 --regid=65534 "
             + groups
-            + " getfattr -n curvefs.warmup."
-            + attribute
-            + " . 2>&1 || true");
+            + " getfattr --only-values -n "
+            + TreeProtocol.WARMUPS
+            + Base64.getEncoder().encodeToString(query.build().toByteArray())
+            + " . | tr -cd '[:print:]'");
   }
 
   @Test
@@ -398,12 +400,14 @@ class WarmupTest {
     Shell.Result end = warmup("status", job, "--mount", readOnly.root(), "--watch").ok();
     assertThat(end.out()).contains("cached 10 files");
 
-    assertThat(asOther("--clear-groups", "jobs")).contains("curvefs.warmup.jobs=\"[]\"");
-    String cancel =
-        "say.cancel." + Base64.getUrlEncoder().withoutPadding().encodeToString(job.getBytes(UTF_8));
-    for (String attribute : List.of(cancel, "failed." + job + ".0", "skipped." + job + ".0")) {
-      assertThat(asOther("--clear-groups", attribute)).contains("No such attribute");
-      assertThat(asOther("--groups=0", attribute)).contains(attribute + "=");
+    WarmupQuery.Builder about = WarmupQuery.newBuilder().setWarmup(Integer.parseInt(job));
+    for (WarmupQuery.Builder query :
+        List.of(
+            WarmupQuery.newBuilder().setList(true),
+            about.clone().setStatus(true),
+            about.setCancel(true))) {
+      assertThat(asOther("--clear-groups", query)).isEmpty();
+      assertThat(asOther("--groups=0", query)).contains("a job of another user");
     }
   }
 

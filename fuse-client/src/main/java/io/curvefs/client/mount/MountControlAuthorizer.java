@@ -3,7 +3,6 @@ package io.curvefs.client.mount;
 import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.control.MountProtocol;
 import io.curvefs.client.control.TreeProtocol;
-import io.curvefs.client.control.warmup.WarmupProtocol;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.tree.control.TreeJobs;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
@@ -15,6 +14,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /**
  * Decides who may use each control attribute of a mount, beyond the kernel's check of the inode.
@@ -56,18 +56,41 @@ public final class MountControlAuthorizer {
       throws ErrorCodeException {
     if (TreeJobs.serves(name, sets)) {
       // A tree job acts with its caller's permissions, and belongs to that user.
-      if (!caller.isKnown() && (sets || !name.startsWith(TreeProtocol.LOCATIONS))) {
+      if (!caller.isKnown() && !isOpenToUnknownCallers(name)) {
         throw new ErrorCodeException(TreeProtocol.UNKNOWN_CALLER);
       }
-    } else if (name.startsWith(WarmupProtocol.PREFIX)) {
-      // So does a warmup. Unknown callers share their jobs, and need write access to the directory.
-      if (!caller.isKnown()
-          && (sets || WarmupProtocol.isPrivileged(name))
-          && (name.equals(WarmupXattrs.OP) || !manages(caller, inode))) {
+    } else if (name.startsWith(WarmupXattrs.PREFIX)) {
+      if (!caller.isKnown() && sets) {
         require(caller);
       }
     } else if (sets || name.startsWith(MountProtocol.DROP_CACHES_VIA_GET)) {
       require(caller);
+    }
+  }
+
+  /**
+   * These include what submitting a warmup takes. {@link TreeJobs} starts no other job for them.
+   */
+  private static boolean isOpenToUnknownCallers(String name) {
+    return Stream.of(
+            TreeProtocol.LOCATIONS,
+            TreeProtocol.WARMUPS,
+            TreeProtocol.START_READING,
+            TreeProtocol.INPUT,
+            TreeProtocol.STATUS,
+            TreeProtocol.CANCEL)
+        .anyMatch(name::startsWith);
+  }
+
+  /**
+   * Checks that the caller may submit and cancel warmups, and read their paths. Unknown callers
+   * share their warmups, and therefore need write access to the directory.
+   */
+  void requireWarmups(CallerCredentials caller, InodeId directory) throws ErrorCodeException {
+    if (!caller.isKnown() && !manages(caller, directory) && !manages(caller, root)) {
+      throw new ErrorCodeException(
+          ErrorCode.EACCES,
+          "permission denied: this requires write access to the mount's top directory");
     }
   }
 

@@ -4,9 +4,9 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.activity.ActivitySampler;
 import io.curvefs.client.control.BacklogStatusFormat;
 import io.curvefs.client.control.MountProtocol;
-import io.curvefs.client.control.warmup.WarmupProtocol;
 import io.curvefs.client.file.UploadBacklog;
 import io.curvefs.client.vfs.ControlXattrs;
+import io.curvefs.client.warmup.WarmupXattrs;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.metrics.BuildVersion;
 import io.curvefs.runtime.metrics.MeterValues;
@@ -81,7 +81,7 @@ public final class MountControlHandler implements ControlXattrs {
   @Override
   public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String given)
       throws IOException {
-    String name = WarmupProtocol.canonicalName(given);
+    String name = WarmupXattrs.canonicalName(given);
     authorizer.check(caller, inode, name, false);
 
     if (name.startsWith(MountProtocol.HANDOVER)) {
@@ -127,7 +127,7 @@ public final class MountControlHandler implements ControlXattrs {
   @Override
   public boolean set(CallerCredentials caller, InodeId inode, String given, ByteString value)
       throws IOException {
-    String name = WarmupProtocol.canonicalName(given);
+    String name = WarmupXattrs.canonicalName(given);
     authorizer.check(caller, inode, name, true);
 
     if (name.equals(MountProtocol.WRITEBACK) && value.toStringUtf8().equals(MountProtocol.LEAVE)) {

@@ -2,13 +2,14 @@ package io.curvefs.client.mount;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.control.MountProtocol;
-import io.curvefs.client.control.warmup.WarmupProtocol;
+import io.curvefs.client.control.TreeProtocol;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.paths.DirectoryPathResolver;
 import io.curvefs.client.tree.control.TreeJobDescription;
 import io.curvefs.client.tree.control.TreeJobs;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
+import io.curvefs.client.warmup.WarmupXattrs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -48,7 +49,9 @@ record MountJobs(
   }
 
   private ControlXattrs handlerOf(String name) {
-    return name.startsWith(WarmupProtocol.PREFIX) ? warmups : trees;
+    return name.startsWith(WarmupXattrs.PREFIX) || name.startsWith(TreeProtocol.WARMUPS)
+        ? warmups
+        : trees;
   }
 
   @Override

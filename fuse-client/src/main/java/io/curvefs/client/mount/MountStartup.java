@@ -364,7 +364,7 @@ public final class MountStartup {
     }
     resources.add(vfs.reads()::closeUnopened);
     resources.add(vfs.locks());
-    resources.add(trees).serve(vfs, options.sourcePolicy(), mounts);
+    resources.add(trees).serve(vfs, options.sourcePolicy(), mounts, warmup::newSubmitJob);
     vfs.setOpenListener(warmup);
     return new VfsLayer(vfs, root, warmup, jobs, mounts);
   }

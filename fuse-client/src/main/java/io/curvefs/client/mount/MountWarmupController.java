@@ -4,7 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.cache.queue.AbandonableCallRunner;
-import io.curvefs.client.control.warmup.WarmupProtocol;
+import io.curvefs.client.control.TreeProtocol;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.ReadPatternTracker;
@@ -15,21 +15,24 @@ import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.mount.options.MountOptions;
+import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.control.CallerMounts;
 import io.curvefs.client.tree.control.CallerProcess;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.OpenListener;
 import io.curvefs.client.warmup.MountWarmupNamespace;
 import io.curvefs.client.warmup.WarmupCaller;
-import io.curvefs.client.warmup.WarmupControlHandler;
-import io.curvefs.client.warmup.WarmupControlHandler.Scope;
 import io.curvefs.client.warmup.WarmupJobs;
+import io.curvefs.client.warmup.WarmupSubmitJob;
+import io.curvefs.client.warmup.WarmupView;
 import io.curvefs.client.warmup.WarmupXattrs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.MountCacheReport;
 import io.curvefs.proto.MountJob;
+import io.curvefs.proto.WarmupQuery;
+import io.curvefs.proto.WarmupReply;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.netty.util.concurrent.DefaultThreadFactory;
@@ -38,6 +41,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.InstantSource;
+import java.util.Base64;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -86,8 +90,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   @GuardedBy("this")
   private boolean closed;
 
-  private record ActiveWarmup(
-      WarmupJobs jobs, WarmupControlHandler attributes, WarmupXattrs curveFs) {}
+  private record ActiveWarmup(WarmupJobs jobs, WarmupXattrs curveFs) {}
 
   MountWarmupController(
       NamespaceClient namespace,
@@ -218,10 +221,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
             InstantSource.system(),
             System::nanoTime);
     ActiveWarmup opened =
-        new ActiveWarmup(
-            jobs,
-            new WarmupControlHandler(jobs),
-            new WarmupXattrs(jobs, mountPoint.toString(), this::read));
+        new ActiveWarmup(jobs, new WarmupXattrs(jobs, mountPoint.toString(), this::read));
     synchronized (this) {
       if (!closed) {
         open = opened;
@@ -235,17 +235,41 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   @Override
   public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
       throws IOException {
+    if (name.startsWith(TreeProtocol.WARMUPS)) {
+      return answer(caller, inode, name.substring(TreeProtocol.WARMUPS.length())).toByteString();
+    }
     return switch (name) {
       case WarmupXattrs.OP -> open().curveFs.get(warmupCaller(caller, inode), inode);
       case WarmupXattrs.LIST -> open().curveFs.list(warmupCaller(caller, inode));
-      case WarmupProtocol.PREFIX + WarmupProtocol.PROBE -> ByteString.EMPTY;
-      case WarmupProtocol.PREFIX + WarmupProtocol.PROBLEM ->
-          ByteString.copyFromUtf8(unavailableReason());
-      default ->
-          open()
-              .attributes
-              .get(scope(caller, inode), name.substring(WarmupProtocol.PREFIX.length()));
+      default -> throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     };
+  }
+
+  private WarmupReply answer(CallerCredentials caller, InodeId inode, String encoded) {
+    try {
+      WarmupQuery query = WarmupQuery.parseFrom(Base64.getDecoder().decode(encoded));
+      if (!query.hasList() && !query.hasStatus()) {
+        authorizer.requireWarmups(caller, inode);
+      }
+      return view(open(), caller, inode).answer(query);
+    } catch (IOException | IllegalArgumentException e) {
+      return WarmupReply.newBuilder().setRefusal(String.valueOf(e.getMessage())).build();
+    }
+  }
+
+  /** Returns the tree job that submits a warmup. */
+  TreeJob newSubmitJob(CallerCredentials caller, InodeId inode) {
+    try {
+      authorizer.requireWarmups(caller, inode);
+      WarmupSubmitJob submission =
+          new WarmupSubmitJob(
+              warmupCaller(caller, inode).asOwner(),
+              subtree(inode),
+              CallerProcess.of(caller, false, acls).pid());
+      return job -> submission.run(job, open().jobs);
+    } catch (ErrorCodeException e) {
+      return job -> job.fail(e); // an errno alone would not tell the user what to do
+    }
   }
 
   @Override
@@ -259,22 +283,21 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
       open().curveFs.set(warmupCaller(caller, root), inode, value);
       return true;
     }
-    return open()
-        .attributes
-        .set(scope(caller, inode), name.substring(WarmupProtocol.PREFIX.length()), value);
+    return false;
   }
 
   /** Returns the unfinished jobs that a caller may see. */
   List<MountJob> list(CallerCredentials caller, InodeId inode) {
     ActiveWarmup opened = open;
-    return opened == null ? List.of() : opened.attributes.list(scope(caller, inode));
+    return opened == null ? List.of() : view(opened, caller, inode).unfinished();
   }
 
-  private Scope scope(CallerCredentials caller, InodeId inode) {
-    return new Scope(
-        inode.equals(root) ? null : inode,
-        warmupCaller(caller, inode),
-        () -> CallerProcess.of(caller, false, acls).pid());
+  private WarmupView view(ActiveWarmup opened, CallerCredentials caller, InodeId inode) {
+    return new WarmupView(opened.jobs, subtree(inode), warmupCaller(caller, inode));
+  }
+
+  private @Nullable InodeId subtree(InodeId inode) {
+    return inode.equals(root) ? null : inode;
   }
 
   /** Root keeps its privileges in another pid namespace, where they cannot be verified. */

@@ -140,15 +140,11 @@ class MountControlAuthorizerTest {
     "curvefs.handover.1, false, ok, ok",
     "curvefs.drop_caches, true, EACCES, EACCES",
     "curvefs.drop_caches.memory, false, EACCES, EACCES",
-    "curvefs.warmup.jobs, false, ok, ok",
     "curvefs.warmup.op, false, ok, ok",
     "curvefs.warmup.op, true, ok, EACCES",
-    "curvefs.warmup.add, true, ok, EACCES",
-    "curvefs.warmup.say.cancel.MQ, false, ok, EACCES",
-    "curvefs.warmup.failed.1.0, false, ok, EACCES",
-    "curvefs.warmup.skipped.1.0, false, ok, EACCES",
+    "system.curvefs.tree.warmups.EAE=, false, ok, ok",
     "system.curvefs.tree.start.a, true, ok, ENXIO",
-    "system.curvefs.tree.status.a, false, ok, ENXIO",
+    "system.curvefs.tree.snapshot, false, ok, ENXIO",
     "system.curvefs.tree.locations.b/p, false, ok, ok",
     "trusted.curvefs.tree.ticket, false, ok, ENXIO",
   })
@@ -168,19 +164,14 @@ class MountControlAuthorizerTest {
             MOUNTER, InodeId.ROOT, inode -> root(inode.equals(project) ? 0775 : 0755));
     User member = new User(OTHER, Set.of(GROUP));
 
-    authorizer.check(member, project, "curvefs.warmup.add", true);
+    authorizer.requireWarmups(member, project);
     assertThat(authorizer.admits(member)).isFalse();
     for (String name : Set.of("curvefs.drop_caches", "curvefs.writeback")) {
       assertThatThrownBy(() -> authorizer.check(member, project, name, true))
           .hasMessageContaining("only root");
     }
     assertThatThrownBy(
-            () ->
-                authorizer.check(
-                    new User(CallerCredentials.UNKNOWN, Set.of()),
-                    project,
-                    "curvefs.warmup.say.add.MQ",
-                    false))
-        .hasMessageContaining("only root");
+            () -> authorizer.requireWarmups(new User(CallerCredentials.UNKNOWN, Set.of()), project))
+        .hasMessageContaining("requires write access");
   }
 }

@@ -49,7 +49,7 @@ public record ControlChannel(Path path, IntFunction<IOException> failure) {
 
   private Descriptor open(int flags) throws IOException {
     int number = LIBC.open(FileNameCodec.cString(path), flags, 0);
-    succeeded(number);
+    errnoOf(number);
     return new Descriptor(number);
   }
 
@@ -62,22 +62,27 @@ public record ControlChannel(Path path, IntFunction<IOException> failure) {
     byte[] value = new byte[VALUE_BYTES_MAX];
     byte[] encoded = (name + "\0").getBytes(StandardCharsets.UTF_8); // in any locale
     long length = LIBC.getxattr(FileNameCodec.cString(path), encoded, value, value.length);
-    return succeeded(length, expected) ? Arrays.copyOf(value, (int) length) : null;
+    return errnoOf(length, expected) == 0 ? Arrays.copyOf(value, (int) length) : null;
   }
 
   /** Sets an attribute. Returns false if the call fails with an expected errno. */
   @CanIgnoreReturnValue
   boolean set(String name, byte[] value, int... expected) throws IOException {
-    return succeeded(
+    return trySet(name, value, expected) == 0;
+  }
+
+  /** Like {@link #set}, but returns 0 or the expected errno. */
+  int trySet(String name, byte[] value, int... expected) throws IOException {
+    return errnoOf(
         LIBC.setxattr(FileNameCodec.cString(path), name, value, value.length, 0), expected);
   }
 
   @CanIgnoreReturnValue
-  private boolean succeeded(long result, int... expected) throws IOException {
+  private int errnoOf(long result, int... expected) throws IOException {
     int errno = Errno.last();
     if (result < 0 && Arrays.stream(expected).noneMatch(one -> one == errno)) {
       throw failure.apply(errno);
     }
-    return result >= 0;
+    return result < 0 ? errno : 0;
   }
 }

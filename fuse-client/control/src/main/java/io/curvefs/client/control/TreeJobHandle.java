@@ -1,5 +1,6 @@
 package io.curvefs.client.control;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.vfs.ControlXattrs;
@@ -31,7 +32,7 @@ public final class TreeJobHandle implements AutoCloseable {
   private static final int VALUE_BYTES_MAX = ControlChannel.VALUE_BYTES_MAX;
 
   /** In Base64, this much input fits in an attribute's name. */
-  private static final int NAME_INPUT_BYTES_MAX = 128;
+  static final int NAME_INPUT_BYTES_MAX = 128;
 
   private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
   private static final long STOP_POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
@@ -43,7 +44,10 @@ public final class TreeJobHandle implements AutoCloseable {
   private final ControlChannel channel;
   private final Path directory;
   private final String id;
-  private final boolean isReadOnly;
+
+  /** Whether the mount has turned out to be read-only. Only for the thread that sends input. */
+  private boolean isReadOnly;
+
   private volatile boolean done;
 
   /** The mount has no room for a job, or has lost it in a restart. A new job may succeed. */
@@ -55,11 +59,9 @@ public final class TreeJobHandle implements AutoCloseable {
     }
   }
 
-  private TreeJobHandle(Path path, ControlChannel directory, String id, boolean isReadOnly)
-      throws IOException {
+  private TreeJobHandle(Path path, ControlChannel directory, String id) throws IOException {
     this.directory = path;
     this.id = id;
-    this.isReadOnly = isReadOnly;
     this.descriptor = directory.open();
     this.channel = new ControlChannel(descriptor.path(), directory.failure());
   }
@@ -118,11 +120,11 @@ public final class TreeJobHandle implements AutoCloseable {
     MountRelease.require(path, inode);
     String adminTicket = ticket(inode, ControlXattrs.TREE_ADMIN_TICKET);
     String id = adminTicket != null ? adminTicket : UUID.randomUUID().toString();
-    TreeJobHandle job = new TreeJobHandle(path, inode, id, TreeProtocol.isReadOnly(request));
+    TreeJobHandle job = new TreeJobHandle(path, inode, id);
     boolean started = false;
     try {
       byte[] bytes = request.toByteArray();
-      if (job.isReadOnly) {
+      if (TreeProtocol.isReadOnly(request)) {
         String name =
             TreeProtocol.START_READING + id + "." + Base64.getEncoder().encodeToString(bytes);
         // A mount that does not know the request assumes that it writes.
@@ -203,28 +205,36 @@ public final class TreeJobHandle implements AutoCloseable {
    * @throws IOException also if the job has ended; its status has the reason
    */
   public void send(byte[] data, int offset, int length) throws IOException {
-    int step = isReadOnly ? NAME_INPUT_BYTES_MAX : VALUE_BYTES_MAX;
-    for (int at = offset, end = offset + length; at < end; at += step) {
-      sendMessage(Arrays.copyOfRange(data, at, Math.min(end, at + step)));
+    for (int at = offset, end = offset + length; at < end; ) {
+      at += sendMessage(data, at, end);
     }
   }
 
   public void endInput() throws IOException {
-    sendMessage(new byte[0]);
+    sendMessage(new byte[0], 0, 0);
   }
 
-  private void sendMessage(byte[] message) throws IOException {
-    while (!offer(message)) {
+  /** Sends as much of a range as fits in one message, and returns that length. */
+  @CanIgnoreReturnValue
+  private int sendMessage(byte[] data, int from, int to) throws IOException {
+    while (true) {
+      int length = Math.min(to - from, isReadOnly ? NAME_INPUT_BYTES_MAX : VALUE_BYTES_MAX);
+      if (offer(Arrays.copyOfRange(data, from, from + length))) {
+        return length;
+      }
       LockSupport.parkNanos(RETRY_NANOS);
     }
   }
 
   private boolean offer(byte[] message) throws IOException {
     String name = TreeProtocol.INPUT + id;
-    return isReadOnly
-        ? channel.find(name + "." + Base64.getEncoder().encodeToString(message), Errno.EBUSY)
-            != null
-        : channel.set(name, message, Errno.EBUSY);
+    if (isReadOnly) {
+      return channel.find(name + "." + Base64.getEncoder().encodeToString(message), Errno.EBUSY)
+          != null;
+    }
+    int errno = channel.trySet(name, message, Errno.EBUSY, Errno.EROFS);
+    isReadOnly = errno == Errno.EROFS;
+    return errno == 0;
   }
 
   /** Returns the job's progress. Must be called every few seconds, until the job is done. */
@@ -267,7 +277,7 @@ public final class TreeJobHandle implements AutoCloseable {
     };
   }
 
-  private static IOException failure(Path path, int errno) {
+  static IOException failure(Path path, int errno) {
     String name = FileNameCodec.of(path);
     if (errno == ErrorCode.EBADF.code()) {
       return new RetryableException(

@@ -21,8 +21,8 @@ public final class TreeProtocol {
   public static final String START_READING = TREE_PREFIX + "read.";
 
   /**
-   * Set to the job's next input, or to nothing at its end. Fails with EBUSY while it is full. For a
-   * job that changes nothing it is read instead, with a dot and the input in Base64 after the id.
+   * Set to the job's next input, or to nothing at its end. Fails with EBUSY while it is full. On a
+   * read-only mount it is read instead, with a dot and the input in Base64 after the id.
    */
   public static final String INPUT = TREE_PREFIX + "input.";
 
@@ -52,6 +52,12 @@ public final class TreeProtocol {
    */
   public static final String SNAPSHOT = TREE_PREFIX + "snapshot";
 
+  /** Followed by a {@code WarmupQuery} in Base64. Returns a {@code WarmupReply}. */
+  public static final String WARMUPS = TREE_PREFIX + "warmups.";
+
+  /** The count in which a {@code SubmitWarmup} job returns the warmup's number. */
+  public static final String WARMUP_NUMBER = "warmup";
+
   public static final int THREADS_MAX = 256;
 
   /** The error of a tree request whose caller is unknown. No such request has it otherwise. */
@@ -69,6 +75,7 @@ public final class TreeProtocol {
         || request.hasFindUploads()
         || request.hasFindOwnLosses()
         || request.hasPreviewResume()
+        || request.hasSubmitWarmup()
         || request.hasFindQuota();
   }
 }

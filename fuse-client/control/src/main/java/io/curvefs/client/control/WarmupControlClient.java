@@ -1,31 +1,34 @@
 package io.curvefs.client.control;
 
-import io.curvefs.client.control.MountControlClient.AttributeException;
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.protobuf.ByteString;
 import io.curvefs.client.control.warmup.HostEntry;
 import io.curvefs.client.control.warmup.WarmupJobKind;
 import io.curvefs.client.control.warmup.WarmupJobRequest;
 import io.curvefs.client.control.warmup.WarmupJobStatus;
+import io.curvefs.client.control.warmup.WarmupJson;
 import io.curvefs.client.control.warmup.WarmupPathListReader;
-import io.curvefs.client.control.warmup.WarmupProtocol;
-import io.curvefs.client.control.warmup.WarmupProtocol.AddResponse;
-import io.curvefs.client.control.warmup.WarmupProtocol.ResultPage;
 import io.curvefs.client.control.warmup.WarmupSubtree;
 import io.curvefs.client.control.warmup.WarmupTierSelection;
 import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.error.ErrorCode;
+import io.curvefs.proto.SubmitWarmup;
+import io.curvefs.proto.TreeRequest;
+import io.curvefs.proto.TreeStatus;
+import io.curvefs.proto.WarmupQuery;
+import io.curvefs.proto.WarmupReply;
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.Base64;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.UUID;
 import java.util.concurrent.locks.LockSupport;
-import org.jspecify.annotations.Nullable;
 
 /**
  * A handle through which commands manage the warmup jobs of a mount on this host. Not thread-safe.
@@ -33,116 +36,108 @@ import org.jspecify.annotations.Nullable;
 public final class WarmupControlClient {
 
   private static final int LOOKUPS_PER_CALL_MAX = 100;
-
-  /** Lookups come in bursts, so a short pause saves the next one a whole polling interval. */
-  private static final long NEXT_LOOKUP_NANOS = 2_000_000;
+  private static final long PAUSE_NANOS = 2_000_000;
 
   private final MountControlClient mount;
   private final ControlChannel channel;
-  private boolean readOnly;
 
   /** The resolvers of the jobs that this command has submitted. */
   private final Map<Integer, HostPathResolver> submitted = new HashMap<>();
 
-  /** The prefix of the attributes that the mount supports; null until it is known. */
-  private @Nullable String prefix;
-
   public WarmupControlClient(MountControlClient mount) {
     this.mount = mount;
-    this.channel = new ControlChannel(mount.root(), this::failure);
+    this.channel =
+        new ControlChannel(
+            mount.root(),
+            errno ->
+                errno == Errno.ENODATA
+                    ? TreeJobHandle.failure(mount.root(), errno)
+                    : mount.failure(errno));
   }
 
-  /** Loads the libc binding and the JSON codec, which takes as long as parsing a command line. */
+  /** Loads the libc binding and the codecs, which takes as long as parsing a command line. */
   public static void preload() {
     Objects.requireNonNull(LibC.INSTANCE);
-    byte[] unused =
-        WarmupProtocol.json(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTierSelection.DISK));
-  }
-
-  private String prefix() throws IOException {
-    if (prefix == null) {
-      byte[] probe =
-          channel.find(
-              WarmupProtocol.SYSTEM_PREFIX + WarmupProtocol.PROBE, Errno.EOPNOTSUPP, Errno.ENODATA);
-      prefix = probe == null ? WarmupProtocol.PREFIX : WarmupProtocol.SYSTEM_PREFIX;
-    }
-    return prefix;
+    ByteString unused =
+        WarmupJson.encode(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTierSelection.DISK));
   }
 
   public MountControlClient mount() {
     return mount;
   }
 
-  /** A job request whose paths are being sent to the mount. */
-  public final class JobSubmission {
-    private final String token = UUID.randomUUID().toString().replace("-", "");
+  /** The tree job that receives a warmup's paths. Closing it early discards them. */
+  public final class JobSubmission implements AutoCloseable {
     private final ByteArrayOutputStream buffered = new ByteArrayOutputStream();
-
     private final HostPathResolver paths;
+    private final TreeJobHandle job;
 
     private JobSubmission(WarmupJobRequest request) throws IOException {
       paths = new HostPathResolver(mount.entry(), MountTable.entries());
-      add(WarmupProtocol.json(request));
+      WarmupJson.encode(request).writeTo(buffered);
+      buffered.write(0);
+      job =
+          TreeJobHandle.start(
+              mount.root(),
+              TreeRequest.newBuilder()
+                  .setThreads(1)
+                  .setSubmitWarmup(SubmitWarmup.getDefaultInstance())
+                  .build());
     }
 
     /** Adds a path as the user gave it, encoded by {@link FileNameCodec}. */
     public void addPath(String given) throws IOException {
       String inside = paths.inMount(given);
-      add(FileNameCodec.bytes(inside == null ? WarmupPathListReader.OUTSIDE + given : inside));
-    }
-
-    private void add(byte[] field) throws IOException {
-      buffered.write(field);
+      buffered.write(
+          FileNameCodec.bytes(inside == null ? WarmupPathListReader.OUTSIDE + given : inside));
       buffered.write(0);
-      if (buffered.size() >= WarmupProtocol.PART_BYTES) {
-        flush();
+      if (buffered.size() >= ControlChannel.VALUE_BYTES_MAX) {
+        flush(false);
       }
+    }
+
+    private void flush(boolean isLast) throws IOException {
+      try {
+        job.send(buffered.toByteArray(), 0, buffered.size());
+        buffered.reset();
+        if (isLast) {
+          job.endInput();
+        }
+      } catch (TreeJobHandle.RetryableException ended) {
+        poll(); // throws the job's own reason
+        throw ended;
+      }
+    }
+
+    @CanIgnoreReturnValue
+    private TreeStatus poll() throws IOException {
+      TreeStatus status = job.poll();
+      if (status.hasFailure()) {
+        throw new IOException(TreeJobHandle.reason(status.getFailure()));
+      }
+      return status;
     }
 
     /**
-     * Replaces an uninformative errno with the mount's reason for rejecting the request, if it
-     * gives one.
-     */
-    private IOException explained(AttributeException failure) {
-      try {
-        AddResponse answer = response();
-        return answer.refusal().isEmpty() ? failure : new IOException(answer.refusal(), failure);
-      } catch (IOException e) {
-        return failure;
-      }
-    }
-
-    private AddResponse response() throws IOException {
-      return WarmupProtocol.parse(
-          channel.get(prefix() + WarmupProtocol.ANSWER + token), AddResponse.class);
-    }
-
-    private void flush() throws IOException {
-      byte[] bytes = buffered.toByteArray();
-      buffered.reset();
-      try {
-        sendInParts(WarmupProtocol.PART, token, bytes);
-      } catch (AttributeException e) {
-        throw explained(e);
-      }
-    }
-
-    /**
-     * Starts the job.
+     * Queues the warmup.
      *
-     * @return the job id
-     * @throws IOException with a one-line reason if the job was not started
+     * @return its number
+     * @throws IOException with a one-line reason if it was rejected
      */
     public int begin() throws IOException {
-      flush();
-      byte[] ascii = token.getBytes(StandardCharsets.US_ASCII);
-      while (!sendCommand(WarmupProtocol.ADD, ascii)) {}
-      AddResponse answer = response();
-      if (answer.job() == 0) {
-        throw new IOException(answer.refusal());
+      flush(true);
+      TreeStatus status = poll();
+      for (; !status.getDone(); status = poll()) {
+        LockSupport.parkNanos(PAUSE_NANOS);
       }
-      submitted.put(answer.job(), paths);
-      return answer.job();
+      int id = (int) status.getCountsOrThrow(TreeProtocol.WARMUP_NUMBER);
+      submitted.put(id, paths);
+      return id;
+    }
+
+    @Override
+    public void close() throws IOException {
+      job.close();
     }
   }
 
@@ -154,17 +149,6 @@ public final class WarmupControlClient {
             .withSubtree(mount.isSubdirectory() ? new WarmupSubtree(0, point) : null));
   }
 
-  private void sendInParts(String verb, String key, byte[] bytes) throws IOException {
-    int at = 0;
-    while (at < bytes.length) {
-      int most = readOnly ? WarmupProtocol.NAME_PAYLOAD_BYTES : WarmupProtocol.PART_BYTES;
-      int to = Math.min(bytes.length, at + most - key.length() - 1);
-      if (sendCommand(verb, WarmupProtocol.part(key, bytes, at, to))) {
-        at = to;
-      }
-    }
-  }
-
   /**
    * Looks up the paths outside the mount that a job waits for, if this command has submitted it.
    * Call it regularly until the job ends or {@link #detach} is called.
@@ -172,109 +156,81 @@ public final class WarmupControlClient {
   public void serveLookups(int id) throws IOException {
     HostPathResolver paths = submitted.get(id);
     for (int served = 0; paths != null && served < LOOKUPS_PER_CALL_MAX; served++) {
-      byte[] path = find(WarmupProtocol.LOOKUP + id);
-      if (path == null || path.length == 0) {
+      ByteString path = ask(about(id).setLookup(true)).getLookup();
+      if (path.isEmpty()) {
         return;
       }
-      sendInParts(
-          WarmupProtocol.ENTRY,
-          Integer.toString(id),
-          paths.lookUp(FileNameCodec.of(path)).encode());
-      LockSupport.parkNanos(NEXT_LOOKUP_NANOS);
+      send(id, paths.lookUp(FileNameCodec.of(path)));
+      LockSupport.parkNanos(PAUSE_NANOS); // lookups come in bursts
     }
   }
 
   /** Leaves a job the known aliases of the mount, and tells it not to wait for lookups. */
   public void detach(int id) throws IOException {
     HostPathResolver paths = submitted.remove(id);
-    if (paths == null || find(WarmupProtocol.LOOKUP + id) == null) {
-      return; // the job has ended, or the mount is older
-    }
-    String key = Integer.toString(id);
-    for (HostEntry alias : paths.knownAliases()) {
-      sendInParts(WarmupProtocol.ENTRY, key, alias.encode());
-    }
-    sendCommand(WarmupProtocol.ENTRY, WarmupProtocol.part(key, new byte[0], 0, 0));
-  }
-
-  /**
-   * Adds the mount's explanation to an EIO, with which all requests fail while warmup is
-   * unavailable.
-   */
-  private IOException failure(int errno) {
-    IOException failure = mount.failure(errno);
-    if ((errno == Errno.EACCES || errno == Errno.EPERM) && WarmupProtocol.PREFIX.equals(prefix)) {
-      return new AttributeException(
-          failure.getMessage()
-              + ", because the mount runs an older version: run 'curvefs upgrade' on it, or remount it",
-          errno);
-    }
-    if (errno != ErrorCode.EIO.code() || prefix == null) {
-      return failure;
-    }
-    try {
-      String problem = mount.get(prefix + WarmupProtocol.PROBLEM);
-      return problem.isEmpty()
-          ? failure
-          : new IOException("the mount at " + mount.root() + ": " + problem, failure);
-    } catch (IOException e) {
-      return failure;
+    if (paths != null) {
+      for (HostEntry alias : paths.knownAliases()) {
+        send(id, alias);
+      }
+      ask(about(id).setHostEntry(ByteString.EMPTY));
     }
   }
 
-  /**
-   * Sends a command. Returns false if the mount has just turned out to be read-only, in which case
-   * the caller must resend it.
-   */
-  private boolean sendCommand(String verb, byte[] value) throws IOException {
-    if (readOnly) {
-      channel.get(prefix() + WarmupProtocol.readOnlyCommandName(verb, value));
-      return true;
+  private void send(int id, HostEntry entry) throws IOException {
+    byte[] bytes = entry.encode();
+    for (int at = 0; at < bytes.length; at += TreeJobHandle.NAME_INPUT_BYTES_MAX) {
+      int length = Math.min(TreeJobHandle.NAME_INPUT_BYTES_MAX, bytes.length - at);
+      ask(about(id).setHostEntry(ByteString.copyFrom(bytes, at, length)));
     }
-    readOnly = !channel.set(prefix() + verb, value, Errno.EROFS);
-    return !readOnly;
   }
 
   /** Returns the mount's jobs, oldest first. */
   public List<WarmupJobStatus> jobs() throws IOException {
-    return WarmupProtocol.jobs(this::find);
+    List<WarmupJobStatus> all = new ArrayList<>();
+    List<WarmupJobStatus> page = statuses(about(0).setList(true));
+    for (; !page.isEmpty(); page = statuses(about(page.get(0).id()).setList(true))) {
+      all.addAll(0, page);
+    }
+    return all;
   }
 
   public Optional<WarmupJobStatus> job(int id) throws IOException {
-    byte[] json = find(WarmupProtocol.JOB + id);
-    return json == null
-        ? Optional.empty()
-        : Optional.of(WarmupProtocol.parse(json, WarmupJobStatus.class));
-  }
-
-  private byte @Nullable [] find(String name) throws IOException {
-    return channel.find(prefix() + name, Errno.ENODATA);
+    return statuses(about(id).setStatus(true)).stream().findFirst();
   }
 
   /** Cancels a job. Returns false if it does not exist. */
   public boolean cancel(int id) throws IOException {
-    byte[] value = Integer.toString(id).getBytes(StandardCharsets.US_ASCII);
-    try {
-      while (!sendCommand(WarmupProtocol.CANCEL, value)) {}
-      return true;
-    } catch (AttributeException e) {
-      if (e.errno == Errno.ENODATA) {
-        return false;
-      }
-      throw e;
-    }
+    return ask(about(id).setCancel(true)).getStatusesCount() > 0;
   }
 
   /** Returns a page of the files that failed. */
-  public ResultPage failed(int id, long offset) throws IOException {
-    return records(WarmupProtocol.FAILED, id, offset);
+  public WarmupReply failed(int id, long offset) throws IOException {
+    return ask(about(id).setFailed(offset));
   }
 
-  public ResultPage skipped(int id, long offset) throws IOException {
-    return records(WarmupProtocol.SKIPPED, id, offset);
+  public WarmupReply skipped(int id, long offset) throws IOException {
+    return ask(about(id).setSkipped(offset));
   }
 
-  private ResultPage records(String what, int id, long offset) throws IOException {
-    return WarmupProtocol.parseRecords(channel.get(prefix() + what + id + "." + offset));
+  private static WarmupQuery.Builder about(int id) {
+    return WarmupQuery.newBuilder().setWarmup(id);
+  }
+
+  private List<WarmupJobStatus> statuses(WarmupQuery.Builder query) throws IOException {
+    List<WarmupJobStatus> statuses = new ArrayList<>();
+    for (ByteString json : ask(query).getStatusesList()) {
+      statuses.add(WarmupJson.parse(json, WarmupJobStatus.class));
+    }
+    return statuses;
+  }
+
+  @CanIgnoreReturnValue
+  private WarmupReply ask(WarmupQuery.Builder query) throws IOException {
+    String encoded = Base64.getEncoder().encodeToString(query.build().toByteArray());
+    WarmupReply reply = WarmupReply.parseFrom(channel.get(TreeProtocol.WARMUPS + encoded));
+    if (!reply.getRefusal().isEmpty()) {
+      throw new IOException("the mount at " + mount.root() + ": " + reply.getRefusal());
+    }
+    return reply;
   }
 }

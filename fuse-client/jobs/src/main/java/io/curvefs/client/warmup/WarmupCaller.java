@@ -34,7 +34,7 @@ public record WarmupCaller(
    * If the caller's groups are unknown, so are the files that it may read. Write permission on the
    * directory then suffices; it reveals no names, because directories are still checked.
    */
-  WarmupOwner asOwner() throws ErrorCodeException {
+  public WarmupOwner asOwner() throws ErrorCodeException {
     JobCaller user = credentials.get();
     boolean manages = managesCache.getAsBoolean();
     return WarmupOwner.of(

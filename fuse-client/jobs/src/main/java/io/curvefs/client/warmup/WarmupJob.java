@@ -67,6 +67,7 @@ final class WarmupJob {
   private final long origin;
   private final WarmupOwner owner;
   private final long createdSeconds;
+  private final int submitter;
   private final WarmupContext context;
   private final HostLookups hostLookups;
   private final WarmupPathResolver resolver;
@@ -110,12 +111,14 @@ final class WarmupJob {
       long origin,
       WarmupOwner owner,
       long createdSeconds,
+      int submitter,
       WarmupContext context) {
     this.id = id;
     this.request = request;
     this.origin = origin;
     this.owner = owner;
     this.createdSeconds = createdSeconds;
+    this.submitter = submitter;
     this.context = context;
     this.hostLookups =
         new HostLookups(
@@ -136,6 +139,11 @@ final class WarmupJob {
 
   HostLookups hostLookups() {
     return hostLookups;
+  }
+
+  /** The pid of the command that submitted the job; 0 if it is unknown, as after a restart. */
+  int submitter() {
+    return submitter;
   }
 
   int id() {

@@ -9,7 +9,6 @@ import io.curvefs.client.control.warmup.WarmupJobKind;
 import io.curvefs.client.control.warmup.WarmupJobRequest;
 import io.curvefs.client.control.warmup.WarmupJobState;
 import io.curvefs.client.control.warmup.WarmupJobStatus;
-import io.curvefs.client.control.warmup.WarmupProtocol.ResultPage;
 import io.curvefs.client.control.warmup.WarmupTierSelection;
 import io.curvefs.client.job.JobBudget;
 import io.curvefs.client.job.JobScheduler;
@@ -18,6 +17,8 @@ import io.curvefs.client.warmup.WarmupJobStore.JobFileKind;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.TreeProblem;
+import io.curvefs.proto.WarmupReply;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
@@ -31,11 +32,13 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
+import java.util.UUID;
 import java.util.concurrent.ConcurrentSkipListMap;
-import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -68,8 +71,6 @@ public final class WarmupJobs implements AutoCloseable {
    */
   private static final int ENDED_CHECKS_MAX = 16;
 
-  private static final int UPLOADS_MAX = 32;
-  private static final long UPLOAD_NANOS_MAX = TimeUnit.MINUTES.toNanos(10);
   private static final long UPLOAD_BYTES_MAX = 1L << 30;
 
   /** Limits the disk space for the lists of a user's uploads and jobs. Root has no limit. */
@@ -102,14 +103,43 @@ public final class WarmupJobs implements AutoCloseable {
   /** The finished jobs, in the order of their ids. They are locked like the active ones. */
   private final Map<Integer, SavedWarmupJob> ended = new ConcurrentSkipListMap<>();
 
-  /** The time of the last append to each upload. */
   @GuardedBy("this")
-  private final Map<Upload, Long> uploads = new HashMap<>();
+  private final Set<Upload> uploads = new HashSet<>();
 
-  /** Identifies a path list that is being uploaded. Each user has their own tokens. */
-  record Upload(int uid, String token) {
-    private String name() {
-      return Integer.toUnsignedString(uid) + "-" + token;
+  /** A user's path list that is being received. Closing it deletes it, unless a job has it. */
+  final class Upload implements AutoCloseable {
+    private final String name = UUID.randomUUID().toString();
+    private final WarmupOwner owner;
+    private final int pid;
+
+    private Upload(WarmupOwner owner, int pid) {
+      this.owner = owner;
+      this.pid = pid;
+    }
+
+    /** Takes bytes in the format of {@code WarmupPathListReader}. */
+    void append(ByteString bytes) throws IOException {
+      Path file = store.upload(name);
+      try (OutputStream out =
+          Files.newOutputStream(file, StandardOpenOption.CREATE, StandardOpenOption.APPEND)) {
+        bytes.writeTo(out);
+      }
+      if (Files.size(file) > UPLOAD_BYTES_MAX) {
+        throw new IOException("a list of paths must not be longer than 1 GiB");
+      }
+      if (owner.uid() != 0 && listBytesOf(owner.uid()) > USER_LIST_BYTES_MAX) {
+        throw new IOException(
+            "the path lists of your running and queued jobs would exceed 2 GiB: cancel some jobs,"
+                + " or wait for them");
+      }
+    }
+
+    @Override
+    public void close() throws IOException {
+      synchronized (WarmupJobs.this) {
+        uploads.remove(this);
+      }
+      Files.deleteIfExists(store.upload(name));
     }
   }
 
@@ -176,6 +206,7 @@ public final class WarmupJobs implements AutoCloseable {
                 saved.origin(),
                 saved.user(),
                 status.createdSeconds(),
+                0,
                 context);
         active.submit(job.id(), job, queueOf(job));
       } else {
@@ -186,61 +217,23 @@ public final class WarmupJobs implements AutoCloseable {
 
   // ---- commands ----
 
-  /** Appends to a path list that is being uploaded; see {@code WarmupPathListReader}. */
-  synchronized void upload(Upload upload, ByteString bytes) throws IOException {
-    requireToken(upload.token());
-    long now = context.nanoTime().getAsLong();
-    for (Map.Entry<Upload, Long> old : List.copyOf(uploads.entrySet())) {
-      if (now - old.getValue() > UPLOAD_NANOS_MAX) {
-        discardUpload(old.getKey());
-      }
-    }
-    long own = uploads.keySet().stream().filter(other -> other.uid() == upload.uid()).count();
-    if (!uploads.containsKey(upload)
-        && !JobScheduler.isWithinShare(own, uploads.size(), UPLOADS_MAX)) {
-      throw new IOException("too many path lists are being submitted: try again later");
-    }
-    uploads.put(upload, now);
-    Path file = store.upload(upload.name());
-    try (OutputStream out =
-        Files.newOutputStream(file, StandardOpenOption.CREATE, StandardOpenOption.APPEND)) {
-      bytes.writeTo(out);
-    }
-    if (Files.size(file) > UPLOAD_BYTES_MAX) {
-      discardUpload(upload);
-      throw new IOException("a list of paths must not be longer than 1 GiB");
-    }
-    if (upload.uid() != 0 && listBytesOf(upload.uid()) > USER_LIST_BYTES_MAX) {
-      discardUpload(upload);
-      throw new IOException(
-          "the path lists of your running and queued jobs would exceed 2 GiB: cancel some jobs,"
-              + " or wait for them");
-    }
+  /** Starts an empty path list. The pid is that of the user's command, or 0. */
+  synchronized Upload newUpload(WarmupOwner owner, int pid) {
+    Upload upload = new Upload(owner, pid);
+    uploads.add(upload);
+    return upload;
   }
 
-  @GuardedBy("this")
-  private long listBytesOf(int uid) {
+  private synchronized long listBytesOf(int uid) {
     return Stream.concat(
-            uploads.keySet().stream()
-                .filter(upload -> upload.uid() == uid)
-                .map(upload -> store.upload(upload.name())),
+            uploads.stream()
+                .filter(upload -> upload.owner.uid() == uid)
+                .map(upload -> store.upload(upload.name)),
             active.all().stream()
                 .filter(job -> job.uid() == uid)
                 .map(job -> store.part(job.id(), JobFileKind.LIST)))
         .mapToLong(list -> list.toFile().length())
         .sum();
-  }
-
-  private static void requireToken(String token) throws IOException {
-    if (!token.matches("[0-9a-zA-Z]{1,64}")) {
-      throw new IOException("not a token: " + token);
-    }
-  }
-
-  synchronized void discardUpload(Upload upload) throws IOException {
-    if (uploads.remove(upload) != null) {
-      Files.deleteIfExists(store.upload(upload.name()));
-    }
   }
 
   /**
@@ -250,42 +243,34 @@ public final class WarmupJobs implements AutoCloseable {
    * @return the job id
    * @throws IOException with a one-line reason if the job is rejected
    */
-  synchronized int add(
-      WarmupJobRequest request, WarmupOwner owner, String token, @Nullable InodeId origin)
+  synchronized int add(WarmupJobRequest request, Upload list, @Nullable InodeId origin)
       throws IOException {
-    requireToken(token);
-    Upload upload = new Upload(owner.uid(), token);
+    WarmupOwner owner = list.owner;
     if (active.isStopped()) {
       throw new IOException("the mount is shutting down");
     }
-    try {
-      if (uploads.remove(upload) == null) {
-        throw new IOException("no paths were given");
-      }
-      if (request.kind() == WarmupJobKind.ADD) {
-        requireTiers(request.storage());
-      }
-      if (!active.hasRoomFor(owner.uid())) {
-        throw new IOException(
-            "%d jobs are already running or queued, %d of them yours: cancel some, or wait for them"
-                .formatted(active.all().size(), active.countOf(owner.uid())));
-      }
-      int id = store.nextId();
-      long now = context.clock().instant().getEpochSecond();
-      WarmupJob job =
-          new WarmupJob(id, request, origin == null ? 0 : origin.value(), owner, now, context);
-      try {
-        store.adoptUpload(upload.name(), id);
-        save(job.saved(job.status()));
-      } catch (IOException | RuntimeException | Error e) {
-        store.delete(id);
-        throw e;
-      }
-      active.submit(id, job, queueOf(job));
-      return id;
-    } finally {
-      Files.deleteIfExists(store.upload(upload.name()));
+    if (request.kind() == WarmupJobKind.ADD) {
+      requireTiers(request.storage());
     }
+    if (!active.hasRoomFor(owner.uid())) {
+      throw new IOException(
+          "%d jobs are already running or queued, %d of them yours: cancel some, or wait for them"
+              .formatted(active.all().size(), active.countOf(owner.uid())));
+    }
+    int id = store.nextId();
+    long now = context.clock().instant().getEpochSecond();
+    WarmupJob job =
+        new WarmupJob(
+            id, request, origin == null ? 0 : origin.value(), owner, now, list.pid, context);
+    try {
+      store.adoptUpload(list.name, id);
+      save(job.saved(job.status()));
+    } catch (IOException | RuntimeException | Error e) {
+      store.delete(id);
+      throw e;
+    }
+    active.submit(id, job, queueOf(job));
+    return id;
   }
 
   private void requireTiers(WarmupTierSelection storage) throws IOException {
@@ -412,6 +397,12 @@ public final class WarmupJobs implements AutoCloseable {
     return job == null ? null : job.hostLookups();
   }
 
+  /** See {@link WarmupJob#submitter}. */
+  int submitterOf(int id) {
+    WarmupJob job = active.get(id);
+    return job == null ? 0 : job.submitter();
+  }
+
   /** Whether a user finds a file at a path in the format of {@code WarmupPathListReader}. */
   boolean exists(WarmupOwner user, ByteString path) {
     try {
@@ -429,28 +420,23 @@ public final class WarmupJobs implements AutoCloseable {
     }
   }
 
-  /** Reads pages of a job's failed or skipped files. */
-  @FunctionalInterface
-  public interface ResultPageSource {
-    ResultPage read(int job, long offset) throws IOException;
-  }
-
   /** Returns a page of the files that have failed so far. */
-  public ResultPage failed(int id, long offset) throws IOException {
+  WarmupReply failed(int id, long offset) throws IOException {
     return records(store.part(id, JobFileKind.FAILED), offset);
   }
 
   /** Returns a page of the files that were skipped so far. */
-  public ResultPage skipped(int id, long offset) throws IOException {
+  WarmupReply skipped(int id, long offset) throws IOException {
     return records(store.part(id, JobFileKind.SKIPPED), offset);
   }
 
-  private static ResultPage records(Path file, long offset) throws IOException {
+  private static WarmupReply records(Path file, long offset) throws IOException {
     WarmupEntryFile.EntryPage page = WarmupEntryFile.page(file, offset, RECORDS_BYTES_MAX);
-    return new ResultPage(
-        page.entries().stream().map(WarmupEntry::path).toList(),
-        page.entries().stream().map(WarmupEntry::reason).toList(),
-        page.next());
+    WarmupReply.Builder reply = WarmupReply.newBuilder().setNextOffset(page.next());
+    for (WarmupEntry entry : page.entries()) {
+      reply.addPaths(TreeProblem.newBuilder().setPath(entry.path()).setDetail(entry.reason()));
+    }
+    return reply.build();
   }
 
   // ---- file events from applications ----

@@ -19,7 +19,6 @@ import java.util.Deque;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
-import java.util.UUID;
 
 /**
  * The warmup xattr interface of the original CurveFS. Setting {@link #OP} on a file or directory
@@ -29,6 +28,11 @@ import java.util.UUID;
  * job; {@link #LIST} reports all jobs that the caller may see. Thread-safe.
  */
 public final class WarmupXattrs {
+  public static final String PREFIX = "curvefs.warmup.";
+
+  /** An alias of {@link #PREFIX} for which the kernel requires no permission on the inode. */
+  private static final String SYSTEM_PREFIX = "system." + PREFIX;
+
   /** Available on every inode. */
   public static final String OP = "curvefs.warmup.op";
 
@@ -62,6 +66,11 @@ public final class WarmupXattrs {
     this.jobs = jobs;
     this.mountPoint = ByteString.copyFromUtf8(mountPoint);
     this.reader = reader;
+  }
+
+  /** Replaces the alias of {@link #PREFIX}, and leaves other names as they are. */
+  public static String canonicalName(String name) {
+    return name.startsWith(SYSTEM_PREFIX) ? PREFIX + name.substring(SYSTEM_PREFIX.length()) : name;
   }
 
   /** Returns the progress of the inode's latest job. */
@@ -162,19 +171,15 @@ public final class WarmupXattrs {
             ? fields.get(4)
             : mountPoint;
     WarmupOwner owner = caller.asOwner();
-    Upload upload = new Upload(owner.uid(), UUID.randomUUID().toString().replace("-", ""));
-    try {
+    try (Upload upload = jobs.newUpload(owner, 0)) {
       switch (field(fields, 1)) {
-        case "single" -> jobs.upload(upload, toListEntry(fields.get(2), mounted, true).concat(NUL));
+        case "single" -> upload.append(toListEntry(fields.get(2), mounted, true).concat(NUL));
         case "list" -> uploadList(owner, inode, upload, mounted);
         default -> throw invalid("the second line must be single or list");
       }
       WarmupJobRequest request =
           WarmupJobRequest.of(WarmupJobKind.ADD, fields.get(2).toStringUtf8(), storage);
-      jobs.add(
-          fields.size() > 3 ? request : request.withDefaultTiers(), owner, upload.token(), inode);
-    } finally {
-      jobs.discardUpload(upload);
+      jobs.add(fields.size() > 3 ? request : request.withDefaultTiers(), upload, inode);
     }
   }
 
@@ -194,10 +199,10 @@ public final class WarmupXattrs {
           for (byte next : bytes.toByteArray()) {
             parser.accept(Byte.toUnsignedInt(next));
           }
-          jobs.upload(upload, takePaths(parser, mounted));
+          upload.append(takePaths(parser, mounted));
         });
     parser.accept(-1);
-    jobs.upload(upload, takePaths(parser, mounted));
+    upload.append(takePaths(parser, mounted));
   }
 
   private static ByteString takePaths(WarmupListParser parser, ByteString mounted) {

@@ -5,23 +5,20 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.control.warmup.WarmupJobRequest;
 import io.curvefs.client.control.warmup.WarmupSubtree;
-import io.curvefs.client.warmup.WarmupControlHandler.Scope;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import org.junit.jupiter.api.Test;
 
 /** Links that leave the mount, which the submitter has at /pod/volume. */
 class HostLookupsTest extends JobsInMemory {
-  private static final Scope SUBMITTER = new Scope(null, ADMIN);
   private static final WarmupJobRequest REQUEST = add().withMountPoint("/pod/volume");
 
   private static String awaitLookup(WarmupJobs jobs, int id) throws IOException {
-    WarmupControlHandler handler = new WarmupControlHandler(jobs);
+    WarmupView submitter = new WarmupView(jobs, null, ADMIN);
     while (true) {
-      ByteString path = Objects.requireNonNull(handler.get(SUBMITTER, "lookup." + id));
+      ByteString path = submitter.answer(about(id).setLookup(true).build()).getLookup();
       if (!path.isEmpty()) {
         return path.toStringUtf8();
       }
@@ -33,8 +30,8 @@ class HostLookupsTest extends JobsInMemory {
       throws IOException {
     assertThat(awaitLookup(jobs, id)).isEqualTo(path);
     for (String part : List.of(path, kind, target)) {
-      new WarmupControlHandler(jobs)
-          .set(SUBMITTER, "entry", ByteString.copyFromUtf8(id + "\n" + part + "\0"));
+      new WarmupView(jobs, null, ADMIN)
+          .answer(about(id).setHostEntry(ByteString.copyFromUtf8(part + "\0")).build());
     }
   }
 
@@ -68,11 +65,12 @@ class HostLookupsTest extends JobsInMemory {
     WarmupJobs jobs = open();
     int id = begin(jobs, REQUEST, "/");
     assertThat(awaitLookup(jobs, id)).isEqualTo("/one");
-    Scope other =
-        new Scope(null, new WarmupCaller(7, false, () -> true, () -> true, ADMIN.credentials()));
-    WarmupControlHandler handler = new WarmupControlHandler(jobs);
-    assertThat(handler.get(other, "lookup." + id)).isNull();
-    handler.set(other, "entry", ByteString.copyFromUtf8(id + "\n/one\0MOUNT\0/\0"));
+    WarmupView other =
+        new WarmupView(
+            jobs, null, new WarmupCaller(7, false, () -> true, () -> true, ADMIN.credentials()));
+    assertThat(other.answer(about(id).setLookup(true).build()).getLookup().toStringUtf8())
+        .isEmpty();
+    other.answer(about(id).setHostEntry(ByteString.copyFromUtf8("/one\0MOUNT\0/\0")).build());
     passed.addAndGet(HostLookups.TIMEOUT.toNanos());
 
     assertThat(end(jobs, id).message()).contains("warning: 2 skipped paths");

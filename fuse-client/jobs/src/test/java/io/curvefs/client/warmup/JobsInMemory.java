@@ -5,11 +5,12 @@ import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.control.warmup.WarmupJobKind;
 import io.curvefs.client.control.warmup.WarmupJobRequest;
 import io.curvefs.client.control.warmup.WarmupJobStatus;
-import io.curvefs.client.control.warmup.WarmupProtocol;
 import io.curvefs.client.control.warmup.WarmupShare;
 import io.curvefs.client.control.warmup.WarmupTierSelection;
 import io.curvefs.client.job.JobBudget;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.WarmupQuery;
+import io.curvefs.proto.WarmupReply;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -41,7 +42,6 @@ abstract class JobsInMemory {
   final List<WarmupJobs> opened = new ArrayList<>();
   JobBudget budget = JobBudget.forHost(4L << 30, 128);
   long transferBytes = 32 * MIB;
-  private int uploads;
 
   @AfterEach
   void close() throws IOException {
@@ -84,12 +84,14 @@ abstract class JobsInMemory {
 
   int begin(WarmupJobs jobs, WarmupOwner owner, WarmupJobRequest request, String... paths)
       throws IOException {
-    String token = "t" + ++uploads;
-    jobs.upload(new WarmupJobs.Upload(owner.uid(), token), ByteString.EMPTY);
-    for (String path : paths) {
-      jobs.upload(new WarmupJobs.Upload(owner.uid(), token), ByteString.copyFromUtf8(path + "\0"));
+    try (WarmupJobs.Upload list = jobs.newUpload(owner, 0)) {
+      list.append(ByteString.copyFromUtf8(String.join("\0", paths) + "\0"));
+      return jobs.add(request, list, null);
     }
-    return jobs.add(request, owner, token, null);
+  }
+
+  static WarmupQuery.Builder about(int id) {
+    return WarmupQuery.newBuilder().setWarmup(id);
   }
 
   /** Between two looks; JUnit's timeout ends it. */
@@ -123,11 +125,11 @@ abstract class JobsInMemory {
     return named(opened.get(0).skipped(id, 0));
   }
 
-  static Map<String, String> named(WarmupProtocol.ResultPage records) {
+  static Map<String, String> named(WarmupReply records) {
     Map<String, String> names = new TreeMap<>();
-    for (int i = 0; i < records.paths().size(); i++) {
-      names.put(records.paths().get(i).toStringUtf8(), records.reasons().get(i));
-    }
+    records
+        .getPathsList()
+        .forEach(file -> names.put(file.getPath().toStringUtf8(), file.getDetail()));
     return names;
   }
 

@@ -2,9 +2,10 @@ package io.curvefs.client.warmup;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.client.control.warmup.WarmupJobKind;
 import io.curvefs.client.control.warmup.WarmupJobRequest;
-import io.curvefs.client.control.warmup.WarmupProtocol;
+import io.curvefs.client.control.warmup.WarmupJson;
 import io.curvefs.client.control.warmup.WarmupShare;
 import io.curvefs.client.control.warmup.WarmupTierSelection;
 import io.curvefs.client.job.JobBudget;
@@ -109,8 +110,8 @@ class WarmupBudgetTest extends JobsInMemory {
 
   @Test
   void the_mount_chooses_the_threads_unless_the_user_has() throws IOException {
-    byte[] json = WarmupProtocol.json(withThreads(7).withAutoThreads().withMountPoint("/mnt"));
-    assertThat(WarmupProtocol.parse(json, WarmupJobRequest.class).withResolvedThreads())
+    ByteString json = WarmupJson.encode(withThreads(7).withAutoThreads().withMountPoint("/mnt"));
+    assertThat(WarmupJson.parse(json, WarmupJobRequest.class).withResolvedThreads())
         .isEqualTo(withThreads(WarmupJobRequest.THREADS_DEFAULT).withMountPoint("/mnt"));
     assertThat(withThreads(7).withResolvedThreads()).isEqualTo(withThreads(7));
   }

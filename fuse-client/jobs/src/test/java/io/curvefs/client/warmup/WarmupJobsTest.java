@@ -386,10 +386,11 @@ class WarmupJobsTest extends JobsInMemory {
   }
 
   /** Once it refuses jobs, those that run have been told to end. */
-  private static void awaitEnding(WarmupJobs jobs) {
+  private void awaitEnding(WarmupJobs jobs) {
     while (true) {
       try {
-        jobs.add(add(), WarmupOwner.ROOT, "none", null);
+        begin(
+            jobs, WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTierSelection.MEMCACHED), "/f");
       } catch (IOException e) {
         if ("the mount is shutting down".equals(e.getMessage())) {
           return;
@@ -535,8 +536,6 @@ class WarmupJobsTest extends JobsInMemory {
                     WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTierSelection.MEMCACHED),
                     "/f"))
         .hasMessageContaining("no memcached servers");
-    assertThatThrownBy(() -> jobs.add(add(), WarmupOwner.ROOT, "unknown", null))
-        .hasMessage("no paths were given");
   }
 
   @Test

@@ -34,9 +34,7 @@ class WarmupOrderTest extends JobsInMemory {
     tiers.warm(pinned, PersistentCacheTier.DISK, new WarmupHold(1_000, true));
     tiers.asked.clear();
     WarmupJobs jobs = open();
-    jobs.upload(new WarmupJobs.Upload(0, "order"), ByteString.copyFromUtf8(paths.toString()));
-    int id =
-        jobs.add(with(false, false, WarmupShare.ALL, 32 * MIB), WarmupOwner.ROOT, "order", null);
+    int id = begin(jobs, with(false, false, WarmupShare.ALL, 32 * MIB), paths.toString());
     for (int i = 0; i < 40; i++) {
       InodeId file = files.get(i);
       while (!tiers
@@ -93,9 +91,7 @@ class WarmupOrderTest extends JobsInMemory {
       paths.append('/').append(name).append('\0');
     }
     WarmupJobs jobs = open();
-    jobs.upload(new WarmupJobs.Upload(0, "order"), ByteString.copyFromUtf8(paths.toString()));
-    int id =
-        jobs.add(with(false, false, WarmupShare.ALL, 32 * MIB), WarmupOwner.ROOT, "order", null);
+    int id = begin(jobs, with(false, false, WarmupShare.ALL, 32 * MIB), paths.toString());
     while (tiers.askedFor() < 8) {
       pause();
     }
@@ -123,9 +119,7 @@ class WarmupOrderTest extends JobsInMemory {
       paths.append('/').append(name).append('\0');
     }
     WarmupJobs jobs = open();
-    jobs.upload(new WarmupJobs.Upload(0, "order"), ByteString.copyFromUtf8(paths.toString()));
-    int id =
-        jobs.add(with(false, false, WarmupShare.ALL, 300 * MIB), WarmupOwner.ROOT, "order", null);
+    int id = begin(jobs, with(false, false, WarmupShare.ALL, 300 * MIB), paths.toString());
     for (int round = 0; round < 12; round++) {
       for (int step = 0; step < batch + workers * 8; step++) {
         for (int worker = 0; worker < workers; worker++) {
@@ -161,9 +155,7 @@ class WarmupOrderTest extends JobsInMemory {
       paths.append('/').append(name).append('\0');
     }
     WarmupJobs jobs = open();
-    jobs.upload(new WarmupJobs.Upload(0, "order"), ByteString.copyFromUtf8(paths.toString()));
-    int id =
-        jobs.add(with(false, false, WarmupShare.ALL, 32 * MIB), WarmupOwner.ROOT, "order", null);
+    int id = begin(jobs, with(false, false, WarmupShare.ALL, 32 * MIB), paths.toString());
     while (tiers.askedFor() < 32) {
       pause();
     }

@@ -11,9 +11,10 @@ import io.curvefs.client.control.warmup.WarmupJobRequest;
 import io.curvefs.client.control.warmup.WarmupJobState;
 import io.curvefs.client.control.warmup.WarmupJobStatus;
 import io.curvefs.client.control.warmup.WarmupTierSelection;
-import io.curvefs.client.warmup.WarmupControlHandler.Scope;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.WarmupQuery;
+import io.curvefs.proto.WarmupReply;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.file.Files;
@@ -134,9 +135,9 @@ class WarmupPermissionsTest extends JobsInMemory {
     }
   }
 
-  private static String read(WarmupControlHandler handler, WarmupCaller caller, String name)
-      throws IOException {
-    return Objects.requireNonNull(handler.get(new Scope(null, caller), name)).toStringUtf8();
+  private String read(WarmupCaller caller, WarmupQuery.Builder query) throws IOException {
+    WarmupReply reply = new WarmupView(opened.get(0), null, caller).answer(query.build());
+    return reply.toString();
   }
 
   @Test
@@ -145,22 +146,17 @@ class WarmupPermissionsTest extends JobsInMemory {
         OWNER,
         WarmupJobRequest.of(WarmupJobKind.ADD, "/private", WarmupTierSelection.DISK),
         "/private/none");
-    WarmupControlHandler handler = new WarmupControlHandler(opened.get(0));
     WarmupXattrs xattrs = new WarmupXattrs(opened.get(0), "/mnt", (file, part) -> {});
-    ByteString id = ByteString.copyFromUtf8("1");
 
-    for (String name : List.of("jobs", "job.1", "failed.1.0")) {
-      assertThat(read(handler, OWNER, name)).contains("/private");
-      assertThat(read(handler, ADMIN, name)).contains("/private");
-      assertThat(read(handler, MANAGER, name)).doesNotContain("/private");
+    for (WarmupQuery.Builder query :
+        List.of(about(0).setList(true), about(1).setStatus(true), about(1).setFailed(0))) {
+      assertThat(read(OWNER, query)).contains("/private");
+      assertThat(read(ADMIN, query)).contains("/private");
+      assertThat(read(MANAGER, query)).doesNotContain("/private");
+      assertThat(read(MEMBER, query)).isEmpty();
     }
-    assertThat(read(handler, MEMBER, "jobs")).isEqualTo("[]");
-    assertThat(handler.get(new Scope(null, MEMBER), "job.1")).isNull();
-    assertThatThrownBy(() -> read(handler, MEMBER, "failed.1.0"))
-        .hasMessage(ErrorCode.ENODATA.text());
-    assertThatThrownBy(() -> handler.set(new Scope(null, MEMBER), "cancel", id))
-        .hasMessage(ErrorCode.ENODATA.text());
-    assertThat(handler.set(new Scope(null, MANAGER), "cancel", id)).isTrue();
+    assertThat(read(MEMBER, about(1).setCancel(true))).isEmpty();
+    assertThat(read(MANAGER, about(1).setCancel(true))).contains(WarmupCaller.HIDDEN_TITLE);
     assertThat(xattrs.list(MEMBER).toStringUtf8()).isEmpty();
     assertThat(xattrs.list(MANAGER).toStringUtf8()).startsWith("1 " + WarmupCaller.HIDDEN_TITLE);
   }
@@ -193,8 +189,12 @@ class WarmupPermissionsTest extends JobsInMemory {
     ByteString path = ByteString.copyFromUtf8("/team\0");
     tiers.allowed.drainPermits();
     int running = begin(jobs, OWNER.asOwner(), add(), "/private");
-    jobs.upload(new WarmupJobs.Upload(OWNER.uid(), "first"), path);
-    for (String name : List.of(running + ".list", "upload-1001-first")) {
+    jobs.newUpload(OWNER.asOwner(), 0).append(path);
+    String first =
+        Objects.requireNonNull(
+            directory.resolve("jobs").toFile().list((parent, name) -> name.startsWith("upload-")))[
+            0];
+    for (String name : List.of(running + ".list", first)) {
       Path sparse = directory.resolve("sparse");
       try (RandomAccessFile file = new RandomAccessFile(sparse.toFile(), "rw")) {
         file.write(path.toByteArray());
@@ -205,14 +205,14 @@ class WarmupPermissionsTest extends JobsInMemory {
       }
       Files.move(sparse, directory.resolve("jobs").resolve(name), StandardCopyOption.ATOMIC_MOVE);
     }
-    WarmupJobs.Upload second = new WarmupJobs.Upload(OWNER.uid(), "second");
+    WarmupJobs.Upload second = jobs.newUpload(OWNER.asOwner(), 0);
 
-    assertThatThrownBy(() -> jobs.upload(second, path)).hasMessageContaining("exceed 2 GiB");
-    jobs.upload(new WarmupJobs.Upload(MEMBER.uid(), "second"), path);
+    assertThatThrownBy(() -> second.append(path)).hasMessageContaining("exceed 2 GiB");
+    jobs.newUpload(MEMBER.asOwner(), 0).append(path);
     jobs.cancel(running, 0);
     tiers.allowed.release(1000);
     end(jobs, running);
-    jobs.upload(second, path);
+    second.append(path);
   }
 
   @Test

@@ -16,12 +16,12 @@ import org.jspecify.annotations.Nullable;
  * @param windowBytes the maximum distance to prefetch ahead of a reader that follows the list's
  *     order, evicting files once they are read; 0 if the order is irrelevant
  * @param optionalTier memcached, if a job for the disk also fills it where the mount has it. Its
- *     problems cause only warnings. Release 0.6 and earlier ignore it.
+ *     problems cause only warnings.
  * @param subtree the directory to which the job is confined; null for the whole mount
  * @param mountPoint the job's root as the submitting command sees it; null unless that command
  *     serves {@code HostLookups}
  * @param autoThreads whether the mount is to replace {@code threads} with its own default, because
- *     the command may be confined to fewer cores. Release 0.6 and earlier ignore it.
+ *     the command may be confined to fewer cores.
  */
 public record WarmupJobRequest(
     WarmupJobKind kind,

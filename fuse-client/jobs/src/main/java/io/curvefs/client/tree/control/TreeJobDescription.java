@@ -64,6 +64,7 @@ public record TreeJobDescription(MountJob job, InodeId directory, ByteString nam
       case LIST_TRASH, RESTORE_TRASH -> "trash";
       case SUMMARIZE -> "summary";
       case DESCRIBE_INODE -> "info";
+      case SUBMIT_WARMUP -> "warmup";
       case FIND_QUOTA -> "quota";
       case CHOOSE_WRITEBACK,
           FIND_UPLOADS,

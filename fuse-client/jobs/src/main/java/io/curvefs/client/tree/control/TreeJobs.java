@@ -84,6 +84,9 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   /** Waits for uploads can take hours, so other commands do not queue behind them. */
   private static final JobQueue WAIT_QUEUE = new JobQueue("wait", JOBS_MAX);
 
+  /** A warmup gets its number even while its user's other commands wait for the budget. */
+  private static final JobQueue SUBMIT_QUEUE = new JobQueue("submit", JOBS_MAX);
+
   /**
    * A waiting job holds nothing of the budget, so a longer request starts at once or is refused.
    */
@@ -119,7 +122,14 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("tree-clock", true));
   private volatile @Nullable ServedMount served;
 
-  private record ServedMount(Vfs vfs, SourcePolicy sources, CallerMounts mounts) {
+  /** Creates the job that submits a warmup, while the caller's request is pending. */
+  @FunctionalInterface
+  public interface WarmupSubmitter {
+    TreeJob newJob(CallerCredentials caller, InodeId directory) throws ErrorCodeException;
+  }
+
+  private record ServedMount(
+      Vfs vfs, SourcePolicy sources, CallerMounts mounts, WarmupSubmitter warmups) {
     MetaClient meta() {
       return vfs.trees().meta();
     }
@@ -215,13 +225,19 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
 
   /** Serves a VFS that the kernel has not mounted. */
   public void serve(Vfs vfs, SourcePolicy sources) {
-    serve(vfs, sources, new CallerMounts(vfs.trees().namespace(), InodeId.ROOT));
+    serve(
+        vfs,
+        sources,
+        new CallerMounts(vfs.trees().namespace(), InodeId.ROOT),
+        (caller, directory) -> {
+          throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
+        });
   }
 
-  public void serve(Vfs vfs, SourcePolicy sources, CallerMounts mounts) {
+  public void serve(Vfs vfs, SourcePolicy sources, CallerMounts mounts, WarmupSubmitter warmups) {
     timer.scheduleWithFixedDelay(clock::recordProgress, 0, 1, TimeUnit.SECONDS);
     timer.scheduleWithFixedDelay(this::releaseAbandoned, 1, 1, TimeUnit.SECONDS);
-    served = new ServedMount(vfs, sources, mounts);
+    served = new ServedMount(vfs, sources, mounts, warmups);
     vfs.state().register(this);
   }
 
@@ -321,8 +337,11 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   }
 
   /** Only copies and imports get the VFS, because they add data to files. */
-  private TreeJob create(TreeRequest request, Vfs vfs, SourcePolicy sources)
+  private TreeJob create(
+      ServedMount from, CallerCredentials caller, InodeId directory, TreeRequest request)
       throws ErrorCodeException {
+    Vfs vfs = from.vfs;
+    SourcePolicy sources = from.sources;
     TreeServices mount = vfs.trees();
     return switch (request.getKindCase()) {
       case CLONE -> new CloneJob(mount, redeem(request.getClone().getSource()), request.getClone());
@@ -365,6 +384,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
           job -> new ResumeJob(mount, job, request.getResumeAfterLoss()).run();
       case PREVIEW_RESUME -> job -> new ResumeJob(mount, job, request.getPreviewResume()).preview();
       case FIND_OWN_LOSSES -> job -> new UploadsJob(mount, job).listOwnLosses();
+      case SUBMIT_WARMUP -> from.warmups.newJob(caller, directory);
       case KIND_NOT_SET -> throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     };
   }
@@ -503,6 +523,9 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     } catch (InvalidProtocolBufferException e) {
       throw new ErrorCodeException(ErrorCode.EINVAL);
     }
+    if (!caller.isKnown() && !request.hasSubmitWarmup()) {
+      throw new ErrorCodeException(TreeProtocol.UNKNOWN_CALLER);
+    }
     if (!mayWrite && !TreeProtocol.isReadOnly(request)) {
       throw new ErrorCodeException(ErrorCode.EROFS);
     }
@@ -525,7 +548,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     }
     CallerProcess process = CallerProcess.of(caller, isAdmin, acls);
     InodeId source = tickets.getIfPresent(request.getClone().getSource());
-    TreeJob created = create(request, mount.vfs, mount.sources);
+    TreeJob created = create(mount, caller, directory, request);
     try {
       process =
           process.with(
@@ -549,11 +572,18 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       if (value.size() > WAITING_REQUEST_BYTES_MAX && !reservation.tryAdmit(true)) {
         throw new ErrorCodeException(ErrorCode.EBUSY);
       }
-      jobs.submit(id, job, request.getFindUploads().getWait() ? WAIT_QUEUE : QUEUE);
+      jobs.submit(id, job, queueOf(request));
     } catch (ErrorCodeException e) {
       reservation.close();
       throw e;
     }
+  }
+
+  private static JobQueue queueOf(TreeRequest request) {
+    if (request.hasSubmitWarmup()) {
+      return SUBMIT_QUEUE;
+    }
+    return request.getFindUploads().getWait() ? WAIT_QUEUE : QUEUE;
   }
 
   /** Cancels all jobs, and waits for their batches in flight. */

@@ -5,26 +5,29 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.control.TreeProtocol;
 import io.curvefs.client.control.warmup.WarmupJobKind;
 import io.curvefs.client.control.warmup.WarmupJobRequest;
 import io.curvefs.client.control.warmup.WarmupJobStatus;
-import io.curvefs.client.control.warmup.WarmupProtocol;
-import io.curvefs.client.control.warmup.WarmupProtocol.AddResponse;
+import io.curvefs.client.control.warmup.WarmupJson;
 import io.curvefs.client.control.warmup.WarmupShare;
 import io.curvefs.client.control.warmup.WarmupSubtree;
 import io.curvefs.client.control.warmup.WarmupTierSelection;
-import io.curvefs.client.warmup.WarmupControlHandler.Scope;
-import io.curvefs.error.ErrorCodeException;
+import io.curvefs.client.job.JobReservation;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.WarmupQuery;
+import io.curvefs.proto.WarmupReply;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Jobs that are asked for through attributes. */
-class WarmupControlHandlerTest extends JobsInMemory {
-  private static final Scope WHOLE_MOUNT = new Scope(null, ADMIN);
+class WarmupRequestsTest extends JobsInMemory {
   private static final WarmupCaller USER =
       new WarmupCaller(0, false, () -> false, () -> false, () -> JobCaller.ROOT);
 
@@ -60,48 +63,56 @@ class WarmupControlHandlerTest extends JobsInMemory {
   }
 
   @Test
-  void a_request_comes_in_parts_of_any_size_also_to_a_read_only_mount() throws IOException {
+  void a_request_comes_in_parts() throws IOException {
     tree.file(root, "new\nline", 10);
-    WarmupJobs jobs = open();
-    for (boolean readOnly : List.of(false, true)) {
-      WarmupControlHandler attributes = new WarmupControlHandler(jobs);
-      ByteString all =
-          ByteString.copyFrom(WarmupProtocol.json(add()))
-              .concat(ByteString.copyFromUtf8("\0/new\nline\0/none\0"));
-      String token = "token" + readOnly;
-      for (int at = 0; at < all.size(); at += 7) {
-        byte[] bytes = all.substring(at, Math.min(all.size(), at + 7)).toByteArray();
-        tell(attributes, readOnly, "part", WarmupProtocol.part(token, bytes, 0, bytes.length));
-      }
-      tell(attributes, readOnly, "add", token.getBytes(java.nio.charset.StandardCharsets.UTF_8));
-      WarmupProtocol.AddResponse answer =
-          WarmupProtocol.parse(
-              attributes.get(WHOLE_MOUNT, "answer." + token).toByteArray(),
-              WarmupProtocol.AddResponse.class);
-      assertThat(answer.refusal()).isEmpty();
-      WarmupJobStatus job = end(jobs, answer.job());
+    WarmupView view = new WarmupView(open(), null, ADMIN);
 
-      assertThat(job.filesCached()).isEqualTo(1);
-      assertThat(
-              WarmupProtocol.parse(
-                  attributes.get(WHOLE_MOUNT, "job." + job.id()).toByteArray(),
-                  WarmupJobStatus.class))
-          .isEqualTo(job);
-      assertThat(listed(attributes)).contains(job);
-      WarmupProtocol.ResultPage failed =
-          WarmupProtocol.parseRecords(
-              attributes.get(WHOLE_MOUNT, "failed." + job.id() + ".0").toByteArray());
-      assertThat(named(failed)).containsOnlyKeys("/none");
-    }
+    WarmupJobStatus job = end(view.jobs(), submit(view, add(), "/new\nline\0/none"));
+
+    assertThat(job.filesCached()).isEqualTo(1);
+    assertThat(statuses(view, about(job.id()).setStatus(true))).containsExactly(job);
+    assertThat(listed(view)).containsExactly(job);
+    assertThat(named(view.answer(about(job.id()).setFailed(0).build()))).containsOnlyKeys("/none");
   }
 
-  private static List<WarmupJobStatus> listed(WarmupControlHandler attributes) throws IOException {
-    return WarmupProtocol.jobs(
-        name -> {
-          ByteString value = attributes.get(WHOLE_MOUNT, name);
-          assertThat(value == null ? 0 : value.size()).isLessThanOrEqualTo(64 << 10);
-          return value == null ? null : value.toByteArray();
-        });
+  @Test
+  void a_cancelled_submission_leaves_neither_a_job_nor_its_list() throws IOException {
+    WarmupJobs jobs = open();
+    TreeJobContext job =
+        new TreeJobContext(JobCaller.ROOT, root, 1, JobReservation.unlimited(), this::hasUpload);
+    assertThat(job.offerInput(WarmupJson.encode(add()).concat(ByteString.copyFromUtf8("\0/f\0"))))
+        .isTrue();
+
+    assertThatThrownBy(() -> new WarmupSubmitJob(WarmupOwner.ROOT, null, 0).run(job, jobs))
+        .hasMessage(ErrorCode.EINTR.text());
+
+    assertThat(jobs.all()).isEmpty();
+    assertThat(hasUpload()).isFalse();
+  }
+
+  private boolean hasUpload() {
+    return Stream.of(directory.resolve("jobs").toFile().list())
+        .anyMatch(name -> name.startsWith("upload-"));
+  }
+
+  private static List<WarmupJobStatus> statuses(WarmupView view, WarmupQuery.Builder query)
+      throws IOException {
+    WarmupReply reply = view.answer(query.build());
+    assertThat(reply.getSerializedSize()).isLessThanOrEqualTo(64 << 10);
+    List<WarmupJobStatus> statuses = new ArrayList<>();
+    for (ByteString json : reply.getStatusesList()) {
+      statuses.add(WarmupJson.parse(json, WarmupJobStatus.class));
+    }
+    return statuses;
+  }
+
+  private static List<WarmupJobStatus> listed(WarmupView view) throws IOException {
+    List<WarmupJobStatus> all = new ArrayList<>();
+    List<WarmupJobStatus> page = statuses(view, about(0).setList(true));
+    for (; !page.isEmpty(); page = statuses(view, about(page.get(0).id()).setList(true))) {
+      all.addAll(0, page);
+    }
+    return all;
   }
 
   @Test
@@ -123,7 +134,7 @@ class WarmupControlHandlerTest extends JobsInMemory {
       ids.add(begin(jobs, wordy, "/f"));
     }
 
-    assertThat(listed(new WarmupControlHandler(jobs)).stream().map(WarmupJobStatus::id))
+    assertThat(listed(new WarmupView(jobs, null, ADMIN)).stream().map(WarmupJobStatus::id))
         .containsExactlyElementsOf(ids);
     ByteString lines = new WarmupXattrs(jobs, "/mnt", (file, part) -> {}).list(ADMIN);
     assertThat(lines.size()).isLessThanOrEqualTo(64 << 10);
@@ -134,32 +145,21 @@ class WarmupControlHandlerTest extends JobsInMemory {
         .isSorted();
   }
 
-  private static void tell(
-      WarmupControlHandler attributes, boolean readOnly, String verb, byte[] value)
-      throws IOException {
-    if (readOnly) {
-      String name = WarmupProtocol.readOnlyCommandName(verb, value);
-      assertThat(WarmupProtocol.SYSTEM_PREFIX.length() + name.length()).isLessThanOrEqualTo(255);
-      assertThat(attributes.get(WHOLE_MOUNT, name)).isNotNull();
-    } else {
-      assertThat(attributes.set(WHOLE_MOUNT, verb, ByteString.copyFrom(value))).isTrue();
-    }
-  }
-
   /**
    * Submits a job through a bind mount at /data. The request names the root's inode, which must be
    * ignored.
    */
-  private AddResponse submit(
-      WarmupControlHandler handler, Scope scope, WarmupJobRequest request, String paths)
-      throws IOException {
-    byte[] json =
-        WarmupProtocol.json(request.withSubtree(new WarmupSubtree(root.value(), "/data")));
-    ByteString head = ByteString.copyFrom(WarmupProtocol.part("token", json, 0, json.length));
-    handler.set(scope, "part", head.concat(ByteString.copyFromUtf8("\0" + paths + "\0")));
-    handler.set(scope, "add", ByteString.copyFromUtf8("token"));
-    return WarmupProtocol.parse(
-        handler.get(scope, "answer.token").toByteArray(), AddResponse.class);
+  private int submit(WarmupView view, WarmupJobRequest request, String paths) throws IOException {
+    ByteString input =
+        WarmupJson.encode(request.withSubtree(new WarmupSubtree(root.value(), "/data")))
+            .concat(ByteString.copyFromUtf8("\0" + paths + "\0"));
+    TreeJobContext job = new TreeJobContext(JobCaller.ROOT, root, 1);
+    for (int at = 0; at < input.size(); at += 7) {
+      assertThat(job.offerInput(input.substring(at, Math.min(input.size(), at + 7)))).isTrue();
+    }
+    assertThat(job.offerInput(ByteString.EMPTY)).isTrue();
+    new WarmupSubmitJob(view.caller().asOwner(), view.directory(), 0).run(job, view.jobs());
+    return (int) job.status().getCountsOrThrow(TreeProtocol.WARMUP_NUMBER);
   }
 
   @Test
@@ -171,9 +171,7 @@ class WarmupControlHandlerTest extends JobsInMemory {
     tree.link(project, "up", "../outside");
     tree.link(project, "host", "/mnt/outside");
     WarmupJobs first = open();
-    int id =
-        submit(new WarmupControlHandler(first), new Scope(project, USER), add(), "/\0/../outside")
-            .job();
+    int id = submit(new WarmupView(first, project, USER), add(), "/\0/../outside");
     end(first, id);
     first.close();
 
@@ -187,39 +185,38 @@ class WarmupControlHandlerTest extends JobsInMemory {
 
   @Test
   void a_subdirectory_exposes_only_its_own_jobs() throws IOException {
-    Scope project = new Scope(tree.directory(root, "project"), USER);
-    Scope other = new Scope(tree.directory(root, "other"), USER);
-    WarmupControlHandler handler = new WarmupControlHandler(open());
-    int own = submit(handler, project, add(), "/").job();
+    WarmupJobs jobs = open();
+    WarmupView project = new WarmupView(jobs, tree.directory(root, "project"), USER);
+    WarmupView other = new WarmupView(jobs, tree.directory(root, "other"), USER);
+    WarmupView whole = new WarmupView(jobs, null, ADMIN);
+    int own = submit(project, add(), "/");
 
-    for (Scope scope : List.of(WHOLE_MOUNT, other)) {
-      int id = submit(handler, scope, add(), "/").job();
-      assertThat(handler.get(project, "job." + id)).isNull();
-      assertThatThrownBy(() -> handler.get(project, "failed." + id + ".0"))
-          .isInstanceOf(ErrorCodeException.class);
-      assertThatThrownBy(() -> handler.set(project, "cancel", ByteString.copyFromUtf8("" + id)))
-          .isInstanceOf(ErrorCodeException.class);
+    for (WarmupView view : List.of(whole, other)) {
+      int id = end(jobs, submit(view, add(), "/none")).id();
+      for (WarmupQuery.Builder query :
+          List.of(about(id).setStatus(true), about(id).setFailed(0), about(id).setCancel(true))) {
+        assertThat(project.answer(query.build()).getSerializedSize()).isZero();
+        assertThat(view.answer(query.build()).getSerializedSize()).isPositive();
+      }
     }
-    assertThat(WarmupProtocol.jobs(name -> handler.get(project, name).toByteArray()))
-        .extracting(WarmupJobStatus::id)
-        .containsExactly(own);
-    assertThat(listed(handler)).hasSize(3);
+    assertThat(listed(project)).extracting(WarmupJobStatus::id).containsExactly(own);
+    assertThat(listed(whole)).hasSize(3);
   }
 
   @Test
   void pinning_and_evicting_through_a_subdirectory_need_permission_on_the_root()
       throws IOException {
     InodeId project = tree.directory(root, "project");
-    WarmupControlHandler handler = new WarmupControlHandler(open());
+    WarmupJobs jobs = open();
 
     for (WarmupJobRequest request :
         List.of(
             with(true, false, WarmupShare.ALL, 0),
             WarmupJobRequest.of(WarmupJobKind.EVICT, "", WarmupTierSelection.DISK),
             WarmupJobRequest.of(WarmupJobKind.UNPIN, "", WarmupTierSelection.DISK))) {
-      assertThat(submit(handler, new Scope(project, USER), request, "/").refusal())
-          .contains("permission denied");
-      assertThat(submit(handler, new Scope(project, ADMIN), request, "/").job()).isPositive();
+      assertThatThrownBy(() -> submit(new WarmupView(jobs, project, USER), request, "/"))
+          .hasMessageContaining("permission denied");
+      assertThat(submit(new WarmupView(jobs, project, ADMIN), request, "/")).isPositive();
     }
   }
 }
