@@ -18,70 +18,44 @@ import java.nio.file.StandardOpenOption;
 final class RereadableList implements AutoCloseable {
   private static final String STANDARD_INPUT = "-";
 
-  /** Enough to detect the list's encoding and line endings. */
-  private static final int SAMPLE_BYTES = 64 << 10;
-
+  private final String name;
   private final FileChannel channel;
 
-  private RereadableList(FileChannel channel) {
+  private RereadableList(String name, FileChannel channel) {
+    this.name = name;
     this.channel = channel;
   }
 
   /** Opens a file, or standard input for {@code -}. */
   static RereadableList open(String list) throws IOException {
     if (list.equals(STANDARD_INPUT)) {
-      return spooled(System.in::transferTo);
+      return spooled("standard input", System.in);
     }
     Path file = FileNameCodec.path(list);
     if (Files.isRegularFile(file)) {
-      return new RereadableList(FileChannel.open(file));
+      return new RereadableList(list, FileChannel.open(file));
     }
     try (InputStream once = Files.newInputStream(file)) {
-      return spooled(once::transferTo);
+      return spooled(list, once);
     }
   }
 
-  /** Opens a list whose paths end with a newline or a NUL. */
-  static RereadableList open(String list, char separator) throws IOException {
-    return separator == '\n' ? ofLines(list) : open(list);
-  }
-
-  /**
-   * Like {@link #open}, for a list of lines that may have been saved by an editor on another
-   * operating system.
-   */
-  static RereadableList ofLines(String list) throws IOException {
-    RereadableList given = open(list);
-    PathListFormat typed = PathListFormat.of(given.newStream().readNBytes(SAMPLE_BYTES));
-    if (typed.isPlain()) {
-      return given;
-    }
-    try (given) {
-      return spooled(out -> typed.copy(given.newStream(), out));
-    }
-  }
-
-  @FunctionalInterface
-  private interface ContentWriter {
-    void writeTo(OutputStream out) throws IOException;
-  }
-
-  private static RereadableList spooled(ContentWriter content) throws IOException {
+  private static RereadableList spooled(String name, InputStream content) throws IOException {
     Path temporary = Files.createTempFile("curvefs-list", "");
     FileChannel channel =
         FileChannel.open(temporary, StandardOpenOption.READ, StandardOpenOption.WRITE);
     try {
       Files.delete(temporary); // the open file stays usable, and is freed however the process exits
-      content.writeTo(Channels.newOutputStream(channel));
-      return new RereadableList(channel);
+      content.transferTo(Channels.newOutputStream(channel));
+      return new RereadableList(name, channel);
     } catch (IOException | RuntimeException | Error e) {
       channel.close();
       throw e;
     }
   }
 
-  boolean isEmpty() throws IOException {
-    return channel.size() == 0;
+  String name() {
+    return name;
   }
 
   /** Returns a stream over the whole list. Use only one stream at a time, and do not close it. */

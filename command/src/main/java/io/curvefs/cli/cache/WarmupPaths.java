@@ -1,5 +1,8 @@
 package io.curvefs.cli.cache;
 
+import io.curvefs.runtime.io.TextLines;
+import io.curvefs.client.control.warmup.PathLines;
+import com.google.protobuf.ByteString;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.control.MountControlClient;
 import io.curvefs.client.control.MountTable;
@@ -9,7 +12,6 @@ import io.curvefs.client.control.warmup.WarmupJobRequest;
 import io.curvefs.client.control.warmup.WarmupPathListReader;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.client.warmup.WarmupListParser;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.Charset;
@@ -23,8 +25,7 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The paths that a user gives to a warmup command, as arguments and in a list. Paths may contain
- * any bytes, so each byte of a list is held as one ISO 8859-1 character.
+ * The paths that a user gives to a warmup command, as arguments and in a list. Paths may contain any bytes.
  */
 record WarmupPaths(
     List<String> arguments, @Nullable RereadableList list, char separator, String title)
@@ -36,15 +37,20 @@ record WarmupPaths(
     boolean test(String path) throws IOException;
   }
 
+  @FunctionalInterface
+  private interface PathSource {
+    @Nullable ByteString next() throws IOException;
+  }
+
   static WarmupPaths open(List<String> arguments, @Nullable String list, char separator)
       throws IOException {
     String title = arguments.isEmpty() ? String.valueOf(list) : String.join(" ", arguments);
     return new WarmupPaths(
-        arguments, list == null ? null : RereadableList.open(list, separator), separator, title);
+        arguments, list == null ? null : RereadableList.open(list), separator, title);
   }
 
   boolean isEmptyList() throws IOException {
-    return list != null && list.isEmpty() && arguments.isEmpty();
+    return list != null && arguments.isEmpty() && firstOrLast(list, path -> true) == null;
   }
 
   /** Returns the mount of the first path that is inside a mount. */
@@ -98,15 +104,9 @@ record WarmupPaths(
         return last;
       }
     }
-    if (list != null) {
-      InputStream in = list.newStream();
-      WarmupListParser parser = new WarmupListParser(separator, WarmupPaths::exists);
-      for (String line = next(in, parser); line != null; line = next(in, parser)) {
-        last = FileNameCodec.of(line.getBytes(BYTES));
-        if (matches.test(last)) {
-          return last;
-        }
-      }
+    String listed = list == null ? null : firstOrLast(list, matches);
+    if (listed != null) {
+      return listed;
     }
     if (last == null) {
       throw new IOException("no files given: pass a PATH or --filelist");
@@ -114,23 +114,26 @@ record WarmupPaths(
     return last;
   }
 
-  /** Returns the next path of a list, or null at the end. */
-  private static @Nullable String next(InputStream list, WarmupListParser parser)
-      throws IOException {
-    String path = parser.poll();
-    for (int read = 0; path == null && read >= 0; path = parser.poll()) {
-      read = list.read();
-      parser.accept(read);
+  /** The same for a list alone. Returns null if it has no path. */
+  private @Nullable String firstOrLast(RereadableList from, PathTest matches) throws IOException {
+    InputStream in = from.newStream();
+    PathSource paths =
+        separator == '\n' ? new PathLines(from.name(), in)::next : new WarmupPathListReader(in)::next;
+    String last = null;
+    for (ByteString path = next(paths); path != null; path = next(paths)) {
+      last = FileNameCodec.of(path);
+      if (matches.test(last)) {
+        break;
+      }
     }
-    return path;
+    return last;
   }
 
-  private static boolean exists(String path) {
+  private static @Nullable ByteString next(PathSource paths) throws IOException {
     try {
-      return Files.exists(
-          FileNameCodec.path(FileNameCodec.of(path.getBytes(BYTES))), LinkOption.NOFOLLOW_LINKS);
-    } catch (InvalidPathException e) {
-      return false;
+      return paths.next();
+    } catch (TextLines.InvalidTextException e) {
+      throw new IOException(e.getMessage() + "; if the list is NUL-separated, pass --null", e);
     }
   }
 

@@ -249,7 +249,7 @@ record WarmupStatusPrinter(WarmupControlClient mount, WarmupJobStatus job) {
    * @param nulls separate them with NULs instead of newlines
    */
   void writeFailedList(Path file, boolean nulls) throws IOException {
-    FileOutcomeVisitor hasNoNewline = (path, reason) -> FileNameCodec.of(path).indexOf('\n') < 0;
+    FileOutcomeVisitor hasNoNewline = (path, reason) -> FileNameCodec.of(path).chars().noneMatch(c -> c == '\n' || c == '\r');
     boolean hasNewlineInName = !nulls && !visit(mount::failed, hasNoNewline);
     try (OutputStream out = new BufferedOutputStream(Files.newOutputStream(file))) {
       visit(
@@ -262,7 +262,7 @@ record WarmupStatusPrinter(WarmupControlClient mount, WarmupJobStatus job) {
     }
     if (hasNewlineInName) {
       System.err.println(
-          "curvefs: a name contains a newline, so "
+          "curvefs: a name contains a newline or a carriage return, so "
               + file
               + " is NUL-separated; pass it with --filelist and --null");
     }

@@ -1,6 +1,7 @@
 package io.curvefs.cli.server;
 
-import io.curvefs.cli.support.TextFileDecoder;
+import io.curvefs.runtime.io.TextLines;
+import java.io.InputStream;
 import java.io.IOException;
 import java.io.StringReader;
 import java.nio.file.Files;
@@ -26,6 +27,7 @@ import picocli.CommandLine.Model.OptionSpec;
 final class ConfigFile implements CommandLine.IDefaultValueProvider {
   static final String OPTION = "--config";
 
+  private static final int LINE_BYTES_MAX = 1 << 20;
   private static final Pattern KEY = Pattern.compile("^\\h*[\\w-]*\\h*");
 
   /** A backslash before a letter or a digit, which Properties drops unless it starts a code. */
@@ -53,8 +55,10 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
   }
 
   private static List<String> lines(Path file) {
-    try {
-      return TextFileDecoder.lines(Files.readAllBytes(file));
+    try (InputStream in = Files.newInputStream(file)) {
+      return new TextLines(file.toString(), in, LINE_BYTES_MAX).remaining();
+    } catch (TextLines.InvalidTextException e) {
+      throw new IllegalArgumentException(e.getMessage(), e);
     } catch (NoSuchFileException e) {
       throw new IllegalArgumentException("configuration file not found: " + file, e);
     } catch (IOException e) {
@@ -81,9 +85,6 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
     }
     for (String key : one.stringPropertyNames()) {
       String written = one.getProperty(key);
-      if ((key + written).indexOf(TextFileDecoder.UNREADABLE) >= 0) {
-        throw lineError(line, "invalid UTF-8: save the file as UTF-8", null);
-      }
       OptionSpec option = option(line, key);
       ConfigEntry entry = new ConfigEntry(line, value(line, option, key, written));
       if (DROPPED_BACKSLASH.matcher(logical.split("\\s#", 2)[0]).find()) {

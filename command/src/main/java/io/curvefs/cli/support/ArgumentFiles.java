@@ -1,5 +1,7 @@
 package io.curvefs.cli.support;
 
+import io.curvefs.runtime.io.TextLines;
+import java.io.ByteArrayInputStream;
 import io.curvefs.client.text.FileNameCodec;
 import java.io.IOException;
 import java.io.InputStream;
@@ -71,9 +73,12 @@ final class ArgumentFiles {
         throw new IOException(
             FileNameCodec.of(file) + ": an argument file may have at most 32 MiB: split it");
       }
-      return TextFileDecoder.encoding(bytes).equals(StandardCharsets.UTF_8)
-          ? FileNameCodec.of(bytes).replaceFirst("^\uFEFF", "").lines().toList()
-          : TextFileDecoder.lines(bytes);
+      TextLines text = new TextLines(FileNameCodec.of(file), new ByteArrayInputStream(bytes), FILE_BYTES_MAX);
+      List<String> lines = new ArrayList<>();
+      for (byte[] line = text.nextBytes(); line != null; line = text.nextBytes()) {
+        lines.add(FileNameCodec.of(line));
+      }
+      return lines;
     }
   }
 
@@ -81,7 +86,7 @@ final class ArgumentFiles {
     StreamTokenizer tokens = new StreamTokenizer(new StringReader(line));
     tokens.resetSyntax();
     tokens.wordChars(' ' + 1, 255);
-    tokens.whitespaceChars(0, ' ');
+    tokens.whitespaceChars(1, ' ');
     tokens.quoteChar('"');
     tokens.quoteChar('\'');
     tokens.commentChar('#');

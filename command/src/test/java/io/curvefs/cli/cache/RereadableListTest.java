@@ -52,27 +52,4 @@ class RereadableListTest {
       assertThat(read(list)).isEqualTo(PATHS);
     }
   }
-
-  @Test
-  void lines_are_the_same_however_an_editor_has_saved_them() throws IOException {
-    String lines = "/a b\n/\u00fc\n";
-    String returns = lines.replace("\n", "\r\n");
-    for (String text : List.of(lines, returns, "\uFEFF" + lines, "\uFEFF" + returns)) {
-      for (Charset encoding : List.of(StandardCharsets.UTF_8, StandardCharsets.UTF_16LE)) {
-        Path file = Files.write(directory.resolve("list"), text.getBytes(encoding));
-        try (RereadableList list = RereadableList.ofLines(file.toString())) {
-          assertThat(read(list)).as("%s in %s", text, encoding).isEqualTo(lines);
-        }
-      }
-    }
-  }
-
-  @Test
-  void names_that_are_no_text_or_end_with_a_carriage_return_stay_as_they_are() throws IOException {
-    byte[] names = "/latin-\u00e9\n/returned\r\n/b\n".getBytes(StandardCharsets.ISO_8859_1);
-    Path file = Files.write(directory.resolve("list"), names);
-    try (RereadableList list = RereadableList.ofLines(file.toString())) {
-      assertThat(list.newStream().readAllBytes()).isEqualTo(names);
-    }
-  }
 }

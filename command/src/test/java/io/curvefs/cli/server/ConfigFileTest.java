@@ -56,7 +56,6 @@ class ConfigFileTest {
     assertThat(dataDirectory(text)).isEqualTo("/data");
     assertThat(dataDirectory("\uFEFF" + text.replace("\uFEFF", ""), UTF_16LE)).isEqualTo("/data");
     assertThat(dataDirectory(text.replace("\uFEFF", ""), UTF_16)).isEqualTo("/data");
-    assertThat(dataDirectory(text.replace("\uFEFF", ""), UTF_16LE)).isEqualTo("/data");
   }
 
   @Test
@@ -162,8 +161,9 @@ class ConfigFileTest {
   }
 
   @Test
-  void a_comment_in_another_encoding_harms_nothing_and_a_value_is_refused() throws IOException {
-    assertThat(dataDirectory("# für alle\ndata-dir = /data", ISO_8859_1)).isEqualTo("/data");
+  void text_in_another_encoding_is_refused() {
+    assertThatThrownBy(() -> dataDirectory("data-dir = /data", UTF_16LE))
+        .hasMessageContainingAll(directory.resolve("config") + ", line 1", "byte order mark");
     assertThatThrownBy(() -> dataDirectory("id = 1\ndata-dir = /für", ISO_8859_1))
         .hasMessageContainingAll("line 2", "UTF-8");
   }

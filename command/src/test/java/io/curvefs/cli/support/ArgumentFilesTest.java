@@ -1,5 +1,6 @@
 package io.curvefs.cli.support;
 
+import java.nio.charset.StandardCharsets;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -25,6 +26,21 @@ class ArgumentFilesTest {
 
     assertThat(ArgumentFiles.expand("first", "@" + outer))
         .containsExactly("first", "café", "b c", "", "last");
+  }
+
+  @Test
+  void a_nul_separates_no_arguments() throws IOException {
+    Path list = Files.writeString(directory.resolve("list"), "run\0data\0");
+
+    assertThatThrownBy(() -> ArgumentFiles.expand("@" + list))
+        .hasMessageContainingAll(list + ", line 1", "NUL");
+  }
+
+  @Test
+  void a_name_that_is_not_utf_8_keeps_its_bytes() throws IOException {
+    Path list = Files.writeString(directory.resolve("list"), "café", StandardCharsets.ISO_8859_1);
+
+    assertThat(ArgumentFiles.expand("@" + list)).containsExactly("caf\udce9");
   }
 
   @Test

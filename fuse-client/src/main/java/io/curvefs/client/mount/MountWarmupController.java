@@ -1,5 +1,6 @@
 package io.curvefs.client.mount;
 
+import java.io.InputStream;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.WarmupCacheAccess;
@@ -329,7 +330,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
     }
   }
 
-  private void read(InodeId inode, WarmupXattrs.MountFileReader.ContentConsumer part)
+  private void read(InodeId inode, WarmupXattrs.MountFileReader.ContentConsumer consumer)
       throws IOException {
     if (!namespace.attributes(inode).isRegular()) {
       throw new ErrorCodeException(ErrorCode.EINVAL);
@@ -346,20 +347,50 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
               ErrorCode.EAGAIN,
               "another host has not uploaded the list yet: see 'curvefs writeback status'");
         }
-        ReadPatternTracker stream = file.stream(READ_BYTES);
-        ByteBuffer buffer = ByteBuffer.allocateDirect(READ_BYTES);
-        for (long at = 0; at < attributes.length(); at += buffer.position()) {
-          buffer.clear();
-          if (file.read(stream, at, buffer, attributes) == 0) {
-            return;
-          }
-          part.take(ByteString.copyFrom(buffer.duplicate().flip()));
-        }
+        consumer.take(new FileContent(file, attributes));
       } finally {
         data.close(file);
       }
     } finally {
       namespace.close(inode);
+    }
+  }
+
+  /** Reads an open file of the mount from its start. */
+  private static final class FileContent extends InputStream {
+    private final FileIo file;
+    private final Attributes attributes;
+    private final ReadPatternTracker pattern;
+    private final ByteBuffer buffer = ByteBuffer.allocateDirect(READ_BYTES).flip();
+    private long offset;
+
+    FileContent(FileIo file, Attributes attributes) {
+      this.file = file;
+      this.attributes = attributes;
+      this.pattern = file.stream(READ_BYTES);
+    }
+
+    @Override
+    public int read() throws IOException {
+      return fill() ? Byte.toUnsignedInt(buffer.get()) : -1;
+    }
+
+    @Override
+    public int read(byte[] into, int start, int length) throws IOException {
+      if (!fill()) {
+        return -1;
+      }
+      int count = Math.min(length, buffer.remaining());
+      buffer.get(into, start, count);
+      return count;
+    }
+
+    private boolean fill() throws IOException {
+      if (!buffer.hasRemaining() && offset < attributes.length()) {
+        offset += file.read(pattern, offset, buffer.clear(), attributes);
+        buffer.flip();
+      }
+      return buffer.hasRemaining();
     }
   }
 

@@ -1,5 +1,8 @@
 package io.curvefs.runtime.auth;
 
+import io.curvefs.runtime.io.TextLines;
+import java.io.ByteArrayInputStream;
+import java.nio.charset.Charset;
 import io.curvefs.runtime.io.HomeDirectory;
 import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
@@ -74,15 +77,13 @@ public interface TokenSource {
       return new TextSource(text(), location()).read();
     }
 
-    /**
-     * Reads the file, tolerating the byte order mark that editors add and the UTF-16 that
-     * PowerShell writes.
-     */
     String text() throws IOException {
+      return String.join("\n", lines().remaining());
+    }
+
+    private TextLines lines() throws IOException {
       try (InputStream in = Files.newInputStream(file)) {
-        return new String(in.readNBytes(BYTES_MAX), StandardCharsets.ISO_8859_1)
-            .replace("\0", "")
-            .replaceFirst("^(\u00ef\u00bb\u00bf|\u00ff\u00fe|\u00fe\u00ff)", "");
+        return new TextLines(location(), new ByteArrayInputStream(in.readNBytes(BYTES_MAX)), BYTES_MAX);
       } catch (IOException e) {
         String why = Files.notExists(file) ? "there is no such file" : "this user cannot read it";
         throw new IOException("no token in " + file + ": " + why, e);
@@ -185,6 +186,8 @@ public interface TokenSource {
     private static ParsedTokens parse(Path file) {
       try {
         return ParsedTokens.parse(new FileSource(file).text(), file.toString());
+      } catch (TextLines.InvalidTextException e) {
+        return new ParsedTokens(List.of(), List.of(String.valueOf(e.getMessage())));
       } catch (IOException e) {
         // the file does not exist or belongs to another user
         return new ParsedTokens(List.of(), List.of());
@@ -209,7 +212,8 @@ public interface TokenSource {
                 + "\n"
                 + token.text()
                 + "\n";
-        Channels.newOutputStream(out).write(lines.getBytes(StandardCharsets.UTF_8));
+        Charset charset = new FileSource(file).lines().charset();
+        Channels.newOutputStream(out).write(lines.getBytes(charset));
         out.force(true);
       }
     }

@@ -83,7 +83,8 @@ class AccessTokenTest {
             text, "\uFEFF" + text + "\r\n", "# für Åsa und uns\n\n  \"" + text + "\"\t# ours\r")) {
       for (Charset charset :
           List.of(StandardCharsets.UTF_8, StandardCharsets.UTF_16LE, StandardCharsets.UTF_16BE)) {
-        Files.writeString(file, saved, charset);
+        boolean needsMark = !charset.equals(StandardCharsets.UTF_8) && !saved.startsWith("\uFEFF");
+        Files.writeString(file, (needsMark ? "\uFEFF" : "") + saved, charset);
         assertThat(new TokenSource.FileSource(file).read()).containsExactly(TOKEN);
       }
     }
@@ -112,8 +113,6 @@ class AccessTokenTest {
         Map.of(
             text.substring(0, 60),
             "it is truncated or mistyped",
-            text.substring(0, 40) + "\n" + text.substring(40, 80) + "\n" + text.substring(80),
-            "it is wrapped over 3 lines",
             "CURVEFS_TOKEN=" + text,
             "other text precedes it",
             text + text,
@@ -128,6 +127,25 @@ class AccessTokenTest {
       assertThat(keyring.skippedLines()).containsExactly(expected);
       assertThat(keyring.read()).containsExactly(TOKEN);
     }
+  }
+
+  @Test
+  void a_file_in_another_encoding_is_reported() throws IOException {
+    Path file = directory.resolve("tokens");
+    Files.writeString(file, TOKEN.text() + "\n# für uns", StandardCharsets.ISO_8859_1);
+    String expected = file + ", line 2: invalid UTF-8: save the file as UTF-8";
+
+    assertThatThrownBy(new TokenSource.FileSource(file)::read).hasMessage(expected);
+    assertThat(new Keyring(List.of(directory)).skippedLines()).containsExactly(expected);
+  }
+
+  @Test
+  void a_token_is_appended_in_the_encoding_of_its_file() throws IOException {
+    Path file = Files.writeString(directory.resolve("tokens"), "# ours", StandardCharsets.UTF_16);
+
+    Keyring.append(file, TOKEN, "new");
+
+    assertThat(new TokenSource.FileSource(file).read()).containsExactly(TOKEN);
   }
 
   @Test

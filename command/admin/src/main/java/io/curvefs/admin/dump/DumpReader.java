@@ -1,5 +1,6 @@
 package io.curvefs.admin.dump;
 
+import io.curvefs.runtime.io.TextLines;
 import io.curvefs.admin.support.CompressionFormat;
 import java.io.BufferedInputStream;
 import java.io.ByteArrayOutputStream;
@@ -27,25 +28,13 @@ public final class DumpReader {
   /** An extended attribute takes at most 400 KB; the rest is for its path. */
   private static final int LINE_BYTES_MAX = 8 << 20;
 
-  private static final byte[] UTF_16_LITTLE = {(byte) 0xff, (byte) 0xfe};
-  private static final byte[] UTF_16_BIG = {(byte) 0xfe, (byte) 0xff};
   private static final byte[] BACKUP = "CURVEFSB".getBytes(StandardCharsets.US_ASCII);
-  private static final String BYTE_ORDER_MARK = "\uFEFF";
 
   private final String source;
-  private final InputStream in;
-  private final byte[] buffer = new byte[BUFFER_BYTES];
-  private final CharsetDecoder decoder = StandardCharsets.UTF_8.newDecoder();
+  private final TextLines lines;
   private final DumpTotals.TotalsAccumulator counter = new DumpTotals.TotalsAccumulator();
   private final DumpOrderValidator order = new DumpOrderValidator();
   private final DumpHeader header;
-  private int position;
-  private int limit;
-  private long lineNumber;
-
-  /** Whether the end of the input was reached, so the last line read had no line feed. */
-  private boolean isExhausted;
-
   private @Nullable DumpTotals totals;
 
   /**
@@ -56,17 +45,18 @@ public final class DumpReader {
    */
   public DumpReader(String source, InputStream bytes) throws IOException {
     this.source = source;
-    this.in = decompressed(new BufferedInputStream(bytes, BUFFER_BYTES));
+    try {
+      InputStream text = decompressed(new BufferedInputStream(bytes, BUFFER_BYTES));
+      this.lines = new TextLines(source, text, LINE_BYTES_MAX);
+    } catch (EOFException | ZipException e) {
+      throw badlyCompressed(e, 1);
+    }
     this.header = readHeader();
   }
 
   private InputStream decompressed(BufferedInputStream bytes) throws IOException {
     if (beginsWith(bytes, BACKUP)) {
       throw new IOException(source + " is a backup, not a dump: use 'curvefs restore'");
-    }
-    if (beginsWith(bytes, UTF_16_LITTLE) || beginsWith(bytes, UTF_16_BIG)) {
-      throw new IOException(
-          source + " was saved as UTF-16: convert it with 'iconv -f UTF-16 -t UTF-8'");
     }
     CompressionFormat format =
         CompressionFormat.ofContent(peek(bytes, CompressionFormat.MAGIC_BYTES_MAX)).orElse(null);
@@ -78,11 +68,7 @@ public final class DumpReader {
           "%s is compressed with %s: use '%s FILE | curvefs load NAME -'"
               .formatted(source, format.program(), format.decompressCommand()));
     }
-    try {
-      return new GZIPInputStream(bytes, BUFFER_BYTES);
-    } catch (EOFException | ZipException e) {
-      throw badlyCompressed(e);
-    }
+    return new GZIPInputStream(bytes, BUFFER_BYTES);
   }
 
   private static boolean beginsWith(BufferedInputStream bytes, byte[] first) throws IOException {
@@ -136,7 +122,7 @@ public final class DumpReader {
     try {
       String text = readLine();
       if (text == null) {
-        throw truncated(null);
+        throw truncated(null, lines.number());
       }
       DumpLineParser line = new DumpLineParser(text);
       if (line.is("end")) {
@@ -149,7 +135,9 @@ public final class DumpReader {
       counter.add(entry);
       return entry;
     } catch (IllegalArgumentException e) {
-      throw isExhausted ? truncated(e) : damaged(e);
+      IOException damaged = damaged(e);
+      long line = lines.number();
+      throw isAtEnd() ? truncated(e, line) : damaged;
     }
   }
 
@@ -177,54 +165,29 @@ public final class DumpReader {
     return Objects.requireNonNull(totals, "the end was not read");
   }
 
+  /** Returns the next line that is not blank. */
   private @Nullable String readLine() throws IOException {
-    while (!isExhausted) {
-      String line = readAnyLine();
-      line =
-          (lineNumber == 1 && line.startsWith(BYTE_ORDER_MARK) ? line.substring(1) : line).trim();
-      if (!line.isEmpty()) {
-        return line;
-      }
-    }
-    return null;
-  }
-
-  private String readAnyLine() throws IOException {
-    lineNumber++;
-    ByteArrayOutputStream line = new ByteArrayOutputStream(256);
-    while (fill()) {
-      int end = position;
-      while (end < limit && buffer[end] != '\n') {
-        end++;
-      }
-      line.write(buffer, position, end - position);
-      position = Math.min(end + 1, limit);
-      if (end < limit) {
-        break;
-      }
-      if (line.size() > LINE_BYTES_MAX) {
-        throw new IllegalArgumentException("the line is too long");
-      }
-    }
     try {
-      return decoder.decode(ByteBuffer.wrap(line.toByteArray())).toString();
-    } catch (CharacterCodingException e) {
-      throw new IllegalArgumentException("invalid UTF-8", e);
+      for (String line = lines.next(); line != null; line = lines.next()) {
+        String text = line.trim();
+        if (!text.isEmpty()) {
+          return text;
+        }
+      }
+      return null;
+    } catch (TextLines.InvalidTextException e) {
+      throw new IllegalArgumentException(e.reason(), e);
+    } catch (EOFException | ZipException e) {
+      throw badlyCompressed(e, lines.number());
     }
   }
 
-  /** Refills the buffer if it is empty, and returns whether more bytes are available. */
-  private boolean fill() throws IOException {
-    if (position == limit) {
-      try {
-        limit = Math.max(0, in.read(buffer));
-      } catch (EOFException | ZipException e) {
-        throw badlyCompressed(e);
-      }
-      position = 0;
-      isExhausted = limit == 0;
+  private boolean isAtEnd() {
+    try {
+      return lines.nextBytes() == null;
+    } catch (IOException e) {
+      return false; // the earlier damage is reported
     }
-    return !isExhausted;
   }
 
   private IOException notADump(@Nullable Throwable cause) {
@@ -233,24 +196,24 @@ public final class DumpReader {
         cause);
   }
 
-  private IOException badlyCompressed(IOException cause) {
+  private IOException badlyCompressed(IOException cause, long line) {
     return cause instanceof EOFException
-        ? truncated(cause)
+        ? truncated(cause, line)
         : new IOException(
             source + " is damaged, gzip cannot unpack it: use another copy, or dump again", cause);
   }
 
-  private IOException truncated(@Nullable Throwable cause) {
+  private IOException truncated(@Nullable Throwable cause, long line) {
     return new IOException(
         "%s is truncated at line %d: use another copy, or dump again"
-            .formatted(source, Math.max(1, lineNumber)),
+            .formatted(source, line),
         cause);
   }
 
   private IOException damaged(IllegalArgumentException why) {
     return new IOException(
         "%s is damaged in line %d: %s; use another copy, or dump again"
-            .formatted(source, lineNumber, why.getMessage()),
+            .formatted(source, lines.number(), why.getMessage()),
         why);
   }
 }

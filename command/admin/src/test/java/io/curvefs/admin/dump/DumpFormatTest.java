@@ -322,6 +322,7 @@ class DumpFormatTest {
     assertThat(read(("\uFEFF" + GOLDEN.replace("\n", " \r\n\r\n")).getBytes(UTF_8)))
         .isEqualTo(ENTRIES);
     assertThat(read(GOLDEN.strip().getBytes(UTF_8))).isEqualTo(ENTRIES);
+    assertThat(read(GOLDEN.getBytes(UTF_16))).isEqualTo(ENTRIES);
     assertThat(read(gzip(GOLDEN.getBytes(UTF_8)))).isEqualTo(ENTRIES);
   }
 
@@ -354,7 +355,6 @@ class DumpFormatTest {
     assertRefused(GOLDEN.replaceFirst(".*/pipe.*\n", "").getBytes(UTF_8), "has 11 lines");
     assertRefused((GOLDEN + GOLDEN).getBytes(UTF_8), "line 14: it follows the end marker");
     assertRefused(GOLDEN.replace("\"version\":1", "\"version\":7").getBytes(UTF_8), "upgrade");
-    assertRefused(GOLDEN.getBytes(UTF_16), "UTF-16");
     assertRefused(HexFormat.of().parseHex("28b52ffd0458"), "zstd -dc FILE | curvefs load");
     assertRefused(HexFormat.of().parseHex("fd377a585a0000"), "xz -dc FILE | curvefs load");
     assertRefused("CURVEFSB\0\0".getBytes(UTF_8), "curvefs restore");

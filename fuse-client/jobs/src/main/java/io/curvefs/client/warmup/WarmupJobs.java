@@ -403,16 +403,6 @@ public final class WarmupJobs implements AutoCloseable {
     return job == null ? 0 : job.submitter();
   }
 
-  /** Whether a user finds a file at a path in the format of {@code WarmupPathListReader}. */
-  boolean exists(WarmupOwner user, ByteString path) {
-    try {
-      context.paths().forUser(user).resolve(path);
-      return true;
-    } catch (IOException e) {
-      return false;
-    }
-  }
-
   /** Checks that a user may read a file, such as a list of paths. */
   void requireReadable(WarmupOwner user, InodeId file) throws ErrorCodeException {
     if (!user.credentials().may(context.tree().attributes(file), JobCaller.READ)) {

@@ -1,5 +1,8 @@
 package io.curvefs.client.warmup;
 
+import io.curvefs.runtime.io.TextLines;
+import io.curvefs.client.control.warmup.PathLines;
+import java.io.InputStream;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.control.warmup.WarmupJobKind;
 import io.curvefs.client.control.warmup.WarmupJobRequest;
@@ -39,6 +42,7 @@ public final class WarmupXattrs {
   public static final String LIST = "curvefs.warmup.op.list";
 
   private static final int LIST_BYTES_MAX = 60 << 10;
+  private static final int UPLOAD_PIECE_BYTES = 256 << 10;
   private static final ByteString NUL = ByteString.copyFrom(new byte[1]);
 
   private final WarmupJobs jobs;
@@ -53,12 +57,12 @@ public final class WarmupXattrs {
      *
      * @throws ErrorCodeException EINVAL if it is not a regular file
      */
-    void read(InodeId file, ContentConsumer part) throws IOException;
+    void read(InodeId file, ContentConsumer consumer) throws IOException;
 
-    /** Receives successive parts of the content. */
+    /** Receives the content, which it can read until it returns. */
     @FunctionalInterface
     interface ContentConsumer {
-      void take(ByteString bytes) throws IOException;
+      void take(InputStream content) throws IOException;
     }
   }
 
@@ -186,35 +190,23 @@ public final class WarmupXattrs {
   private void uploadList(WarmupOwner owner, InodeId list, Upload upload, ByteString mounted)
       throws IOException {
     jobs.requireReadable(owner, list); // the job's failures would reveal its lines
-    WarmupListParser parser =
-        new WarmupListParser(
-            '\n',
-            line -> {
-              ByteString path = toListEntry(line, mounted);
-              return path.startsWith(WarmupPathResolver.ROOT) && jobs.exists(owner, path);
-            });
-    reader.read(
-        list,
-        bytes -> {
-          for (byte next : bytes.toByteArray()) {
-            parser.accept(Byte.toUnsignedInt(next));
-          }
-          upload.append(takePaths(parser, mounted));
-        });
-    parser.accept(-1);
-    upload.append(takePaths(parser, mounted));
-  }
-
-  private static ByteString takePaths(WarmupListParser parser, ByteString mounted) {
-    ByteString paths = ByteString.EMPTY;
-    for (String line = parser.poll(); line != null; line = parser.poll()) {
-      paths = paths.concat(toListEntry(line, mounted)).concat(NUL);
+    try {
+      reader.read(list, content -> uploadLines(new PathLines("the list", content), upload, mounted));
+    } catch (TextLines.InvalidTextException e) {
+      throw invalid(String.valueOf(e.getMessage()));
     }
-    return paths;
   }
 
-  private static ByteString toListEntry(String line, ByteString mounted) {
-    return toListEntry(ByteString.copyFrom(line, StandardCharsets.ISO_8859_1), mounted, false);
+  private static void uploadLines(PathLines lines, Upload upload, ByteString mounted) throws IOException {
+    ByteString paths = ByteString.EMPTY;
+    for (ByteString line = lines.next(); line != null; line = lines.next()) {
+      paths = paths.concat(toListEntry(line, mounted, false)).concat(NUL);
+      if (paths.size() > UPLOAD_PIECE_BYTES) {
+        upload.append(paths);
+        paths = ByteString.EMPTY;
+      }
+    }
+    upload.append(paths);
   }
 
   /**

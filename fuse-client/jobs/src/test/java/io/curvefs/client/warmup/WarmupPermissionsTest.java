@@ -167,12 +167,12 @@ class WarmupPermissionsTest extends JobsInMemory {
     tree.file(root, "a", 1);
     tree.file(root, "a ", 2);
     tree.file(root, "b", 4);
-    tree.file(root, "c\rd", 8);
+    tree.file(root, "c", 8);
     InodeId list = tree.chmod(tree.file(root, "list", 1), 1001, 0, 0622);
-    String lines = "/mnt/a \r\n  \n/mnt/c\rd\r\n/mnt/a\t\n" + "/mnt/b \r".repeat(10_000);
+    String lines = "/mnt/a \r\n  \n/mnt/c\r\n/mnt/a\n" + "/mnt/b\r".repeat(10_000);
     WarmupJobs jobs = open();
     WarmupXattrs xattrs =
-        new WarmupXattrs(jobs, "/mnt", (file, part) -> part.take(ByteString.copyFromUtf8(lines)));
+        new WarmupXattrs(jobs, "/mnt", (file, part) -> part.take(ByteString.copyFromUtf8(lines).newInput()));
     ByteString request = ByteString.copyFromUtf8("add\nlist\n/list");
 
     assertThatThrownBy(() -> xattrs.set(MEMBER, list, request)).hasMessage(ErrorCode.EACCES.text());

@@ -1,5 +1,6 @@
 package io.curvefs.client.warmup;
 
+import java.nio.charset.StandardCharsets;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -100,6 +101,24 @@ class WarmupXattrsTest {
     assertThatThrownBy(() -> attributes.set(JobsInMemory.ADMIN, root, lines("cancel")))
         .as("of another inode")
         .isInstanceOf(ErrorCodeException.class);
+  }
+
+  @Test
+  void a_list_may_have_a_byte_order_mark_but_no_nul() throws IOException {
+    InodeId list = tree.file(root, "list", 1);
+    ByteString request = lines("add", "list", "/list");
+    ByteString marked = ByteString.copyFrom("/mnt/list\r\n", StandardCharsets.UTF_16);
+    WarmupXattrs attributes = attributes((file, part) -> part.take(marked.newInput()));
+
+    attributes.set(JobsInMemory.ADMIN, list, request);
+
+    await(attributes, list, "finished");
+    assertThatThrownBy(
+            () ->
+                attributes((file, part) -> part.take(marked.substring(2).newInput()))
+                    .set(JobsInMemory.ADMIN, list, request))
+        .isInstanceOf(ErrorCodeException.class)
+        .hasMessageContaining("NUL");
   }
 
   @Test

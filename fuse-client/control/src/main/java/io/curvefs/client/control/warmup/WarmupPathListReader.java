@@ -23,7 +23,12 @@ public final class WarmupPathListReader implements AutoCloseable {
   private final InputStream in;
 
   public WarmupPathListReader(Path file) throws IOException {
-    this.in = new BufferedInputStream(Files.newInputStream(file), 1 << 16);
+    this(new BufferedInputStream(Files.newInputStream(file), 1 << 16));
+  }
+
+  /** Reads NUL-separated paths from a buffered stream. */
+  public WarmupPathListReader(InputStream in) {
+    this.in = in;
   }
 
   /** Returns the next path, or null at the end. */
