@@ -400,10 +400,10 @@ class ArchitectureTest {
           new String[] {"io.curvefs.client.text.."}, new String[] {"io.curvefs.client.text.."});
 
   @ArchTest
-  static final ArchRule throttlingIsSelfContained =
+  static final ArchRule throttlingDependsOnlyOnFlowControl =
       mayDependOnlyOn(
           new String[] {"io.curvefs.client.throttle.."},
-          new String[] {"io.curvefs.client.throttle.."});
+          new String[] {"io.curvefs.client.throttle..", "io.curvefs.runtime.flow.."});
 
   @ArchTest
   static final ArchRule metadataClientDoesNotDependOnFileData =

@@ -16,7 +16,7 @@ import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.mount.options.MemoryBudget;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.state.MountState;
-import io.curvefs.client.throttle.ByteRateLimiter;
+import io.curvefs.runtime.flow.ByteRateLimiter;
 import io.curvefs.objectstore.JournalClaimingObjectStore;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;

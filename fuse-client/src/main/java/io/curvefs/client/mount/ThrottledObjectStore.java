@@ -4,7 +4,7 @@ import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.RunningPrefetch;
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.throttle.BandwidthLimit;
-import io.curvefs.client.throttle.ByteRateLimiter;
+import io.curvefs.runtime.flow.ByteRateLimiter;
 import io.curvefs.objectstore.ForwardingObjectStore;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;

@@ -10,7 +10,7 @@ import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.tier.TieredBlockCache;
 import io.curvefs.cache.tier.TieredCacheOptions;
-import io.curvefs.client.throttle.ByteRateLimiter;
+import io.curvefs.runtime.flow.ByteRateLimiter;
 import io.curvefs.objectstore.ForwardingObjectStore;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;

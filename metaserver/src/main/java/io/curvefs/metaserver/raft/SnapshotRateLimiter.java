@@ -1,5 +1,7 @@
 package io.curvefs.metaserver.raft;
 
+import io.curvefs.runtime.flow.ByteRateLimiter;
+import java.time.Duration;
 import com.alipay.sofa.jraft.storage.SnapshotThrottle;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.concurrent.TimeUnit;
@@ -23,13 +25,8 @@ final class SnapshotRateLimiter implements SnapshotThrottle {
   private final LongSupplier nanoTime;
   private final LongConsumer pause;
 
-  /** The rate limit, or 0 for none. */
   @GuardedBy("this")
-  private long bytesPerSecond;
-
-  /** The earliest time at which the next segment may be transferred. */
-  @GuardedBy("this")
-  private long next;
+  private ByteRateLimiter rate;
 
   /**
    * Creates the throttle.
@@ -38,10 +35,13 @@ final class SnapshotRateLimiter implements SnapshotThrottle {
    * @param pause sleeps for the given number of nanoseconds
    */
   SnapshotRateLimiter(long bytesPerSecond, LongSupplier nanoTime, LongConsumer pause) {
-    this.bytesPerSecond = bytesPerSecond;
     this.nanoTime = nanoTime;
     this.pause = pause;
-    this.next = nanoTime.getAsLong();
+    this.rate = newRate(bytesPerSecond, nanoTime);
+  }
+
+  private static ByteRateLimiter newRate(long bytesPerSecond, LongSupplier nanoTime) {
+    return new ByteRateLimiter(bytesPerSecond, Duration.ofNanos(WAIT_NANOS_MAX), nanoTime);
   }
 
   /**
@@ -50,7 +50,9 @@ final class SnapshotRateLimiter implements SnapshotThrottle {
    * @param newBytesPerSecond the new limit, or 0 for none
    */
   synchronized void set(long newBytesPerSecond) {
-    bytesPerSecond = newBytesPerSecond;
+    if (newBytesPerSecond != rate.bytesPerSecond()) {
+      rate = newRate(newBytesPerSecond, nanoTime);
+    }
   }
 
   /**
@@ -64,18 +66,16 @@ final class SnapshotRateLimiter implements SnapshotThrottle {
     long piece;
     long wait;
     synchronized (this) {
-      if (bytesPerSecond == 0) {
+      if (rate.isUnlimited()) {
         return bytes;
       }
-      long now = nanoTime.getAsLong();
-      // catch up after short delays, but do not accumulate credit while idle
-      wait = Math.max(next - now, -WAIT_NANOS_MAX);
+      wait = rate.reserve(0); // for the earlier segments
       if (wait > WAIT_NANOS_MAX) {
         return 0;
       }
       piece =
-          Math.min(bytes, Math.max(JRaftHost.PIECE_STEP_BYTES, bytesPerSecond / PIECES_PER_SECOND));
-      next = now + wait + piece * TimeUnit.SECONDS.toNanos(1) / bytesPerSecond;
+          Math.min(bytes, Math.max(JRaftHost.PIECE_STEP_BYTES, rate.bytesPerSecond() / PIECES_PER_SECOND));
+      rate.reserve(piece);
     }
     if (wait > 0) {
       pause.accept(wait);

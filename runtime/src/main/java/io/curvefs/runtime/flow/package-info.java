@@ -1,5 +1,5 @@
 /**
- * Flow control: concurrency limits, retry backoff and circuit breaking. Callers supply the time;
+ * Flow control: concurrency and rate limits, retry backoff and circuit breaking. Callers can supply the time;
  * the package starts no thread and knows no kind of storage.
  */
 @NullMarked

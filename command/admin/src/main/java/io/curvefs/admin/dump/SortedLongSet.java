@@ -1,5 +1,11 @@
 package io.curvefs.admin.dump;
 
+import io.curvefs.admin.sort.ExternalSort;
+import io.curvefs.admin.sort.SortSpace;
+import io.curvefs.admin.sort.SpillCodec;
+import com.google.protobuf.CodedInputStream;
+import com.google.protobuf.CodedOutputStream;
+import java.nio.file.Path;
 import java.io.EOFException;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -57,98 +63,63 @@ final class SortedLongSet {
     return offset < 0 ? -1 : first + offset;
   }
 
-  /** Collects values in any order for an external merge sort. Single use. Not thread-safe. */
+  /** Collects values in any order. Single use. Not thread-safe. */
   static final class Builder {
-    private static final int RUN_VALUES = 1 << 18;
+    private static final int VALUES_IN_MEMORY_MAX = 1 << 18;
 
-    private final int runValues;
-    private final List<Run> runs = new ArrayList<>();
-    private @Nullable LongFile spilled;
-    private long[] values = new long[1];
-    private int count;
+    private final int valuesInMemoryMax;
+    private final Path directory = SortSpace.ofHost().directory();
+    private final ExternalSort<Long> sort;
+    private long count;
 
     Builder() {
-      this(RUN_VALUES);
+      this(VALUES_IN_MEMORY_MAX);
     }
 
-    /**
-     * @param runValues the most values that are kept in memory
-     */
-    Builder(int runValues) {
-      this.runValues = runValues;
+    Builder(int valuesInMemoryMax) {
+      this.valuesInMemoryMax = valuesInMemoryMax;
+      SortSpace space = new SortSpace(directory, (long) valuesInMemoryMax * LongCodec.HEAP_BYTES);
+      this.sort = new ExternalSort<>(space, Long::compare, new LongCodec());
     }
 
     void add(long value) {
-      if (count == runValues) {
-        spill();
-      } else if (count == values.length) {
-        values = Arrays.copyOf(values, Math.min(runValues, 2 * count));
+      try {
+        sort.add(value);
+        count++;
+      } catch (IOException e) {
+        throw failure(directory, e);
       }
-      values[count++] = value;
-    }
-
-    private void spill() {
-      if (spilled == null) {
-        spilled = new LongFile();
-      }
-      Arrays.sort(values, 0, count);
-      runs.add(new Run(spilled, spilled.length, spilled.length + count));
-      spilled.append(values, count);
-      count = 0;
     }
 
     /** Returns the set of the values that were added at least so many times. */
     SortedLongSet build(int occurrencesMin) {
-      if (spilled == null) {
-        Output output = new Output(null, occurrencesMin);
-        Arrays.sort(values, 0, count);
-        Arrays.stream(values, 0, count).forEach(output::add);
+      try (sort) {
+        Output output =
+            new Output(count > valuesInMemoryMax ? new LongFile(directory) : null, occurrencesMin);
+        sort.drain("sorting", (task, done, total) -> {}, output::add);
         return output.end();
-      }
-      LongFile input = spilled;
-      try (input) {
-        spill();
-        Output output = new Output(new LongFile(), occurrencesMin);
-        PriorityQueue<Run> queue = new PriorityQueue<>(Comparator.comparingLong(run -> run.value));
-        runs.stream().filter(Run::advance).forEach(queue::add);
-        for (Run run = queue.poll(); run != null; run = queue.poll()) {
-          output.add(run.value);
-          if (run.advance()) {
-            queue.add(run);
-          }
-        }
-        return output.end();
+      } catch (IOException e) {
+        throw failure(directory, e);
       }
     }
   }
 
-  /** A cursor over a sorted part of a file. */
-  private static final class Run {
-    private final LongFile file;
-    private final long end;
-    private long position;
-    private long[] page = {};
-    private int offset;
-    long value;
+  private static final class LongCodec implements SpillCodec<Long> {
+    static final int HEAP_BYTES = 32;
 
-    Run(LongFile file, long position, long end) {
-      this.file = file;
-      this.position = position;
-      this.end = end;
+    @Override
+    public void write(Long value, CodedOutputStream out) throws IOException {
+      out.writeFixed64NoTag(value);
     }
 
-    /** Moves to the next value, and returns whether there is one. */
-    boolean advance() {
-      if (offset == page.length) {
-        if (position == end) {
-          return false;
-        }
-        page = file.read(position, (int) Math.min(PAGE_VALUES, end - position));
-        position += page.length;
-        offset = 0;
-      }
-      value = page[offset++];
-      return true;
+    @Override
+    public Long read(CodedInputStream in) throws IOException {
+      return in.readFixed64();
+    }
+
+    @Override
+    public int heapBytes(Long value) {
+      return HEAP_BYTES;
     }
   }
 
@@ -192,21 +163,18 @@ final class SortedLongSet {
   }
 
   /** An unlinked temporary file. Positions and lengths count values. */
-  private static final class LongFile implements AutoCloseable {
+  private static final class LongFile {
     private final FileChannel channel;
-    long length;
+    private final Path directory;
 
-    LongFile() {
-      try {
-        channel =
-            FileChannel.open(
-                Files.createTempFile("curvefs-objects-", null),
-                StandardOpenOption.READ,
-                StandardOpenOption.WRITE,
-                StandardOpenOption.DELETE_ON_CLOSE);
-      } catch (IOException e) {
-        throw failure(e);
-      }
+    LongFile(Path directory) throws IOException {
+      this.directory = directory;
+      this.channel =
+          FileChannel.open(
+              Files.createTempFile(directory, "curvefs-objects-", null),
+              StandardOpenOption.READ,
+              StandardOpenOption.WRITE,
+              StandardOpenOption.DELETE_ON_CLOSE);
     }
 
     void append(long[] values, int count) {
@@ -217,9 +185,8 @@ final class SortedLongSet {
           channel.write(bytes);
         }
       } catch (IOException e) {
-        throw failure(e);
+        throw failure(directory, e);
       }
-      length += count;
     }
 
     long[] read(long position, int count) {
@@ -231,29 +198,19 @@ final class SortedLongSet {
           }
         }
       } catch (IOException e) {
-        throw failure(e);
+        throw failure(directory, e);
       }
       long[] values = new long[count];
       bytes.flip().asLongBuffer().get(values);
       return values;
     }
+  }
 
-    @Override
-    public void close() {
-      try {
-        channel.close();
-      } catch (IOException e) {
-        throw failure(e);
-      }
-    }
-
-    private static UncheckedIOException failure(IOException cause) {
-      return new UncheckedIOException(
-          new IOException(
-              ("cannot store the index of the objects in %s: free up space there, or set"
-                      + " CURVEFS_JAVA_FLAGS=-Djava.io.tmpdir=DIR")
-                  .formatted(System.getProperty("java.io.tmpdir")),
-              cause));
-    }
+  private static UncheckedIOException failure(Path directory, IOException cause) {
+    return new UncheckedIOException(
+        new IOException(
+            "cannot store the index of the objects in %s: free up space there, or set TMPDIR"
+                .formatted(directory),
+            cause));
   }
 }

@@ -1,5 +1,6 @@
 package io.curvefs.client.throttle;
 
+import io.curvefs.runtime.flow.ByteRateLimiter;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.ArrayList;
 import java.util.Iterator;

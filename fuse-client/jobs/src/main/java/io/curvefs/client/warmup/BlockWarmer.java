@@ -12,7 +12,7 @@ import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.client.job.InodeBitmap;
 import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.job.MemoryAllowance;
-import io.curvefs.client.throttle.ByteRateLimiter;
+import io.curvefs.runtime.flow.ByteRateLimiter;
 import io.curvefs.client.warmup.BlockListFetcher.FileBlockHandler;
 import io.curvefs.client.warmup.BlockListFetcher.TargetFile;
 import io.curvefs.client.warmup.BlockPresencePrefetcher.BlockPresence;

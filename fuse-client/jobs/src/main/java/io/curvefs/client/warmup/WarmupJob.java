@@ -15,7 +15,7 @@ import io.curvefs.client.job.JobMessages;
 import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.job.MemoryAllowance;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.throttle.ByteRateLimiter;
+import io.curvefs.runtime.flow.ByteRateLimiter;
 import io.curvefs.client.warmup.WarmupEntry.Kind;
 import io.curvefs.client.warmup.WarmupJobStore.JobFileKind;
 import io.curvefs.id.InodeId;

@@ -9,7 +9,7 @@ import io.curvefs.client.control.warmup.WarmupJobState;
 import io.curvefs.client.control.warmup.WarmupJobStatus;
 import io.curvefs.client.control.warmup.WarmupShare;
 import io.curvefs.client.control.warmup.WarmupTierSelection;
-import io.curvefs.client.throttle.ByteRateLimiter;
+import io.curvefs.runtime.flow.ByteRateLimiter;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.FilterOutputStream;
 import java.io.IOException;

@@ -14,7 +14,7 @@ import io.curvefs.client.control.warmup.WarmupShare;
 import io.curvefs.client.control.warmup.WarmupTierSelection;
 import io.curvefs.client.control.warmup.WarmupTierUsage;
 import io.curvefs.client.job.JobReservation;
-import io.curvefs.client.throttle.ByteRateLimiter;
+import io.curvefs.runtime.flow.ByteRateLimiter;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;

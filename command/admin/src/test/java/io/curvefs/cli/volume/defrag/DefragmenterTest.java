@@ -13,7 +13,7 @@ import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalVolumeMount;
-import io.curvefs.client.throttle.ByteRateLimiter;
+import io.curvefs.runtime.flow.ByteRateLimiter;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.client.vfs.OpenResult;

@@ -1,18 +1,21 @@
-package io.curvefs.client.throttle;
+package io.curvefs.runtime.flow;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import java.time.Duration;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 
 /**
  * Limits throughput in bytes per second: for each transfer, the caller sleeps until the rate is
- * met. Idle time accrues a burst of at most a tenth of a second's worth. Thread-safe.
+ * met. Idle time accrues a limited burst, by default a tenth of a second's worth. Thread-safe.
  */
 public final class ByteRateLimiter {
   private static final long NANOS_PER_SECOND = TimeUnit.SECONDS.toNanos(1);
-  private static final long BURST_NANOS = NANOS_PER_SECOND / 10;
+  private static final Duration DEFAULT_BURST = Duration.ofMillis(100);
 
   private final long bytesPerSecond;
+  private final long burstNanos;
   private final LongSupplier nanoTime;
   private final Sleeper sleeper;
 
@@ -38,6 +41,16 @@ public final class ByteRateLimiter {
    * @param nanoTime the monotonic clock
    */
   public ByteRateLimiter(long bytesPerSecond, LongSupplier nanoTime, Sleeper sleeper) {
+    this(bytesPerSecond, DEFAULT_BURST, nanoTime, sleeper);
+  }
+
+  /** Creates a limiter for a caller that waits by itself, after {@link #reserve}. */
+  public ByteRateLimiter(long bytesPerSecond, Duration burst, LongSupplier nanoTime) {
+    this(bytesPerSecond, burst, nanoTime, TimeUnit.NANOSECONDS::sleep);
+  }
+
+  private ByteRateLimiter(long bytesPerSecond, Duration burst, LongSupplier nanoTime, Sleeper sleeper) {
+    this.burstNanos = burst.toNanos();
     this.bytesPerSecond = bytesPerSecond;
     this.nanoTime = nanoTime;
     this.sleeper = sleeper;
@@ -48,7 +61,7 @@ public final class ByteRateLimiter {
     return bytesPerSecond == 0;
   }
 
-  long bytesPerSecond() {
+  public long bytesPerSecond() {
     return bytesPerSecond;
   }
 
@@ -57,17 +70,23 @@ public final class ByteRateLimiter {
     if (isUnlimited() || bytes == 0) {
       return;
     }
-    long wait;
-    synchronized (this) {
-      long now = nanoTime.getAsLong();
-      if (nextFreeAt - (now - BURST_NANOS) < 0) {
-        nextFreeAt = now - BURST_NANOS;
-      }
-      nextFreeAt += (long) ((double) bytes / bytesPerSecond * NANOS_PER_SECOND);
-      wait = nextFreeAt - now;
-    }
+    long wait = reserve(bytes);
     if (wait > 0) {
       sleeper.sleepNanos(wait);
     }
+  }
+
+  /** Accounts for bytes, and returns the nanoseconds until all transfers conform to the rate. */
+  @CanIgnoreReturnValue
+  public synchronized long reserve(long bytes) {
+    if (isUnlimited()) {
+      return 0;
+    }
+    long now = nanoTime.getAsLong();
+    if (nextFreeAt - (now - burstNanos) < 0) {
+      nextFreeAt = now - burstNanos;
+    }
+    nextFreeAt += (long) ((double) bytes / bytesPerSecond * NANOS_PER_SECOND);
+    return Math.max(0, nextFreeAt - now);
   }
 }
