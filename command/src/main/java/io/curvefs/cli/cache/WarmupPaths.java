@@ -1,31 +1,30 @@
 package io.curvefs.cli.cache;
 
-import io.curvefs.runtime.io.TextLines;
-import io.curvefs.client.control.warmup.PathLines;
-import com.google.protobuf.ByteString;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.protobuf.ByteString;
 import io.curvefs.client.control.MountControlClient;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.control.WarmupControlClient;
 import io.curvefs.client.control.WarmupControlClient.JobSubmission;
+import io.curvefs.client.control.warmup.PathLines;
 import io.curvefs.client.control.warmup.WarmupJobRequest;
 import io.curvefs.client.control.warmup.WarmupPathListReader;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.runtime.io.TextLines;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.Charset;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
-import java.nio.file.InvalidPathException;
-import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The paths that a user gives to a warmup command, as arguments and in a list. Paths may contain any bytes.
+ * The paths that a user gives to a warmup command, as arguments and in a list. Paths may contain
+ * any bytes.
  */
 record WarmupPaths(
     List<String> arguments, @Nullable RereadableList list, char separator, String title)
@@ -118,7 +117,9 @@ record WarmupPaths(
   private @Nullable String firstOrLast(RereadableList from, PathTest matches) throws IOException {
     InputStream in = from.newStream();
     PathSource paths =
-        separator == '\n' ? new PathLines(from.name(), in)::next : new WarmupPathListReader(in)::next;
+        separator == '\n'
+            ? new PathLines(from.name(), in)::next
+            : new WarmupPathListReader(in)::next;
     String last = null;
     for (ByteString path = next(paths); path != null; path = next(paths)) {
       last = FileNameCodec.of(path);

@@ -249,7 +249,8 @@ record WarmupStatusPrinter(WarmupControlClient mount, WarmupJobStatus job) {
    * @param nulls separate them with NULs instead of newlines
    */
   void writeFailedList(Path file, boolean nulls) throws IOException {
-    FileOutcomeVisitor hasNoNewline = (path, reason) -> FileNameCodec.of(path).chars().noneMatch(c -> c == '\n' || c == '\r');
+    FileOutcomeVisitor hasNoNewline =
+        (path, reason) -> FileNameCodec.of(path).chars().noneMatch(c -> c == '\n' || c == '\r');
     boolean hasNewlineInName = !nulls && !visit(mount::failed, hasNoNewline);
     try (OutputStream out = new BufferedOutputStream(Files.newOutputStream(file))) {
       visit(

@@ -1,8 +1,8 @@
 package io.curvefs.cli.server;
 
 import io.curvefs.runtime.io.TextLines;
-import java.io.InputStream;
 import java.io.IOException;
+import java.io.InputStream;
 import java.io.StringReader;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;

@@ -1,13 +1,12 @@
 package io.curvefs.cli.support;
 
+import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.runtime.io.TextLines;
 import java.io.ByteArrayInputStream;
-import io.curvefs.client.text.FileNameCodec;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.StreamTokenizer;
 import java.io.StringReader;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
@@ -73,7 +72,8 @@ final class ArgumentFiles {
         throw new IOException(
             FileNameCodec.of(file) + ": an argument file may have at most 32 MiB: split it");
       }
-      TextLines text = new TextLines(FileNameCodec.of(file), new ByteArrayInputStream(bytes), FILE_BYTES_MAX);
+      TextLines text =
+          new TextLines(FileNameCodec.of(file), new ByteArrayInputStream(bytes), FILE_BYTES_MAX);
       List<String> lines = new ArrayList<>();
       for (byte[] line = text.nextBytes(); line != null; line = text.nextBytes()) {
         lines.add(FileNameCodec.of(line));

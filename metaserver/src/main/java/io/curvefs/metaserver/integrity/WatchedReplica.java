@@ -12,6 +12,7 @@ import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.CheckReplicas;
 import io.curvefs.proto.ReplicaIntegrity;
 import io.curvefs.proto.ReplicaIntegrity.State;
+import io.curvefs.runtime.flow.ByteRateLimiter;
 import io.curvefs.runtime.io.Checksums;
 import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.time.Scheduler;
@@ -39,6 +40,9 @@ import org.slf4j.LoggerFactory;
  * when the rows were last copied.</b> It is removed durably before a snapshot replaces the rows.
  */
 public final class WatchedReplica implements ReplicaWatcher {
+  /** The longest pause of a check, and the delay that it may catch up in a burst. */
+  private static final Duration PAUSE_MAX = Duration.ofSeconds(1);
+
   private static final Logger log = LoggerFactory.getLogger(WatchedReplica.class);
   private static final String FILE = "checked";
 
@@ -284,7 +288,8 @@ public final class WatchedReplica implements ReplicaWatcher {
     long rate =
         check.getBytesPerSecond() > 0 ? check.getBytesPerSecond() : weeklyRate(scheduler.cores());
     try {
-      Pace pace = new Pace(index, rate);
+      ByteRateLimiter limiter = new ByteRateLimiter(rate, PAUSE_MAX, scheduler::nanoTime);
+      LongConsumer pace = bytes -> pace(index, limiter, bytes);
       RaftGroupReplica<?> replica;
       try (rows) {
         replica = scheduler.join(started);
@@ -316,7 +321,7 @@ public final class WatchedReplica implements ReplicaWatcher {
     return Math.min(cores * WEEKLY_BYTES_PER_CORE_SECOND, WEEKLY_BYTES_PER_SECOND_MAX);
   }
 
-  private static RowDigest digest(RowSnapshot rows, Pace pace) {
+  private static RowDigest digest(RowSnapshot rows, LongConsumer pace) {
     RowDigest digest = new RowDigest();
     List<Row> batch = rows.scan(ALL_ROWS, null, BATCH_ROWS, BATCH_BYTES);
     while (!batch.isEmpty()) {
@@ -331,29 +336,12 @@ public final class WatchedReplica implements ReplicaWatcher {
   /**
    * Counts the bytes that a check has read, limits its rate, and cancels it once it is replaced.
    */
-  private final class Pace implements LongConsumer {
-    private static final long PAUSE_NANOS_MAX = 1_000_000_000;
-
-    private final long index;
-    private final long bytesPerSecond;
-    private long due = scheduler.nanoTime();
-
-    Pace(long index, long bytesPerSecond) {
-      this.index = index;
-      this.bytesPerSecond = bytesPerSecond;
-    }
-
-    @Override
-    public void accept(long bytes) {
-      // A check that was delayed does not catch up in a burst.
-      due =
-          Math.max(due, scheduler.nanoTime() - PAUSE_NANOS_MAX)
-              + (long) (bytes * 1e9 / bytesPerSecond);
-      update(index, status -> status.setDoneBytes(status.getDoneBytes() + bytes));
-      for (long left; (left = due - scheduler.nanoTime()) > 0; ) {
-        scheduler.pause(Duration.ofNanos(Math.min(left, PAUSE_NANOS_MAX)));
-        update(index, status -> status);
-      }
+  private void pace(long index, ByteRateLimiter limiter, long bytes) {
+    limiter.reserve(bytes);
+    update(index, status -> status.setDoneBytes(status.getDoneBytes() + bytes));
+    for (long left; (left = limiter.reserve(0)) > 0; ) {
+      scheduler.pause(Duration.ofNanos(Math.min(left, PAUSE_MAX.toNanos())));
+      update(index, status -> status);
     }
   }
 

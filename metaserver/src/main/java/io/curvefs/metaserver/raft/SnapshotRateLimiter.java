@@ -1,9 +1,9 @@
 package io.curvefs.metaserver.raft;
 
-import io.curvefs.runtime.flow.ByteRateLimiter;
-import java.time.Duration;
 import com.alipay.sofa.jraft.storage.SnapshotThrottle;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.runtime.flow.ByteRateLimiter;
+import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongConsumer;
 import java.util.function.LongSupplier;
@@ -74,7 +74,9 @@ final class SnapshotRateLimiter implements SnapshotThrottle {
         return 0;
       }
       piece =
-          Math.min(bytes, Math.max(JRaftHost.PIECE_STEP_BYTES, rate.bytesPerSecond() / PIECES_PER_SECOND));
+          Math.min(
+              bytes,
+              Math.max(JRaftHost.PIECE_STEP_BYTES, rate.bytesPerSecond() / PIECES_PER_SECOND));
       rate.reserve(piece);
     }
     if (wait > 0) {

@@ -23,7 +23,8 @@ record ParsedTokens(List<AccessToken> tokens, List<String> errors) {
       try {
         tokens.add(0, AccessToken.parse(words.get(i)));
       } catch (IllegalArgumentException e) {
-        errors.add("%s, line %d: invalid token (%s)".formatted(location, i + 1, cause(words.get(i), e)));
+        errors.add(
+            "%s, line %d: invalid token (%s)".formatted(location, i + 1, cause(words.get(i), e)));
       }
     }
     return new ParsedTokens(List.copyOf(tokens), List.copyOf(errors));

@@ -1,16 +1,15 @@
 package io.curvefs.runtime.auth;
 
-import io.curvefs.runtime.io.TextLines;
-import java.io.ByteArrayInputStream;
-import java.nio.charset.Charset;
 import io.curvefs.runtime.io.HomeDirectory;
 import io.curvefs.runtime.io.LocalFiles;
+import io.curvefs.runtime.io.TextLines;
+import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.UncheckedIOException;
 import java.nio.channels.Channels;
 import java.nio.channels.FileChannel;
-import java.nio.charset.StandardCharsets;
+import java.nio.charset.Charset;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
@@ -83,7 +82,8 @@ public interface TokenSource {
 
     private TextLines lines() throws IOException {
       try (InputStream in = Files.newInputStream(file)) {
-        return new TextLines(location(), new ByteArrayInputStream(in.readNBytes(BYTES_MAX)), BYTES_MAX);
+        return new TextLines(
+            location(), new ByteArrayInputStream(in.readNBytes(BYTES_MAX)), BYTES_MAX);
       } catch (IOException e) {
         String why = Files.notExists(file) ? "there is no such file" : "this user cannot read it";
         throw new IOException("no token in " + file + ": " + why, e);

@@ -1,8 +1,8 @@
 package io.curvefs.runtime.flow;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import java.time.Duration;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 
@@ -49,7 +49,8 @@ public final class ByteRateLimiter {
     this(bytesPerSecond, burst, nanoTime, TimeUnit.NANOSECONDS::sleep);
   }
 
-  private ByteRateLimiter(long bytesPerSecond, Duration burst, LongSupplier nanoTime, Sleeper sleeper) {
+  private ByteRateLimiter(
+      long bytesPerSecond, Duration burst, LongSupplier nanoTime, Sleeper sleeper) {
     this.burstNanos = burst.toNanos();
     this.bytesPerSecond = bytesPerSecond;
     this.nanoTime = nanoTime;

@@ -71,7 +71,10 @@ public final class TextLines {
             .get();
     this.charset = marked.hasBOM() ? Charset.forName(marked.getBOMCharsetName()) : UTF_8;
     this.bytes =
-        BoundedInputStream.builder().setInputStream(marked).setAfterRead(count -> checkLength()).get();
+        BoundedInputStream.builder()
+            .setInputStream(marked)
+            .setAfterRead(count -> checkLength())
+            .get();
     // ISO 8859-1 preserves the bytes of each line, which may be a file name.
     Charset lines = charset.equals(UTF_8) ? ISO_8859_1 : charset;
     this.reader = new BufferedReader(new InputStreamReader(bytes, lines.newDecoder()));
@@ -104,7 +107,9 @@ public final class TextLines {
     return lines;
   }
 
-  /** Like {@link #next}, for file names: returns UTF-8, and preserves the bytes that are invalid. */
+  /**
+   * Like {@link #next}, for file names: returns UTF-8, and preserves the bytes that are invalid.
+   */
   public byte @Nullable [] nextBytes() throws IOException {
     number++;
     lineStart = bytes.getCount();

@@ -1,15 +1,11 @@
 package io.curvefs.admin.dump;
 
-import io.curvefs.runtime.io.TextLines;
 import io.curvefs.admin.support.CompressionFormat;
+import io.curvefs.runtime.io.TextLines;
 import java.io.BufferedInputStream;
-import java.io.ByteArrayOutputStream;
 import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStream;
-import java.nio.ByteBuffer;
-import java.nio.charset.CharacterCodingException;
-import java.nio.charset.CharsetDecoder;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.Objects;
@@ -119,6 +115,7 @@ public final class DumpReader {
    * read may still turn out to be corrupt.
    */
   public @Nullable DumpEntry next() throws IOException {
+    boolean hasEndMarker = false;
     try {
       String text = readLine();
       if (text == null) {
@@ -126,6 +123,7 @@ public final class DumpReader {
       }
       DumpLineParser line = new DumpLineParser(text);
       if (line.is("end")) {
+        hasEndMarker = true;
         end(line.totals());
         return null;
       }
@@ -137,7 +135,7 @@ public final class DumpReader {
     } catch (IllegalArgumentException e) {
       IOException damaged = damaged(e);
       long line = lines.number();
-      throw isAtEnd() ? truncated(e, line) : damaged;
+      throw !hasEndMarker && isAtEnd() ? truncated(e, line) : damaged;
     }
   }
 
@@ -205,8 +203,7 @@ public final class DumpReader {
 
   private IOException truncated(@Nullable Throwable cause, long line) {
     return new IOException(
-        "%s is truncated at line %d: use another copy, or dump again"
-            .formatted(source, line),
+        "%s is truncated at line %d: use another copy, or dump again".formatted(source, line),
         cause);
   }
 

@@ -1,7 +1,7 @@
 package io.curvefs.client.throttle;
 
-import io.curvefs.runtime.flow.ByteRateLimiter;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.runtime.flow.ByteRateLimiter;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;

@@ -91,11 +91,6 @@ final class WarmupPathResolver {
     this.usesUnreadableFiles = owner.usesUnreadableFiles();
   }
 
-  /** Returns a resolver for a user of the whole mount. */
-  WarmupPathResolver forUser(WarmupOwner owner) {
-    return new WarmupPathResolver(tree, mountPoint, null, owner, null);
-  }
-
   /** Returns a resolver for a job, which is confined to the request's subtree if there is one. */
   WarmupPathResolver forJob(WarmupOwner owner, WarmupJobRequest request, HostLookups lookups) {
     WarmupSubtree subtree = request.subtree();

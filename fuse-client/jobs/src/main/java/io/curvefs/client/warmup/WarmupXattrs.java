@@ -1,9 +1,7 @@
 package io.curvefs.client.warmup;
 
-import io.curvefs.runtime.io.TextLines;
-import io.curvefs.client.control.warmup.PathLines;
-import java.io.InputStream;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.control.warmup.PathLines;
 import io.curvefs.client.control.warmup.WarmupJobKind;
 import io.curvefs.client.control.warmup.WarmupJobRequest;
 import io.curvefs.client.control.warmup.WarmupJobStatus;
@@ -13,8 +11,9 @@ import io.curvefs.client.warmup.WarmupJobs.Upload;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.io.TextLines;
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
+import java.io.InputStream;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -191,13 +190,15 @@ public final class WarmupXattrs {
       throws IOException {
     jobs.requireReadable(owner, list); // the job's failures would reveal its lines
     try {
-      reader.read(list, content -> uploadLines(new PathLines("the list", content), upload, mounted));
+      reader.read(
+          list, content -> uploadLines(new PathLines("the list", content), upload, mounted));
     } catch (TextLines.InvalidTextException e) {
       throw invalid(String.valueOf(e.getMessage()));
     }
   }
 
-  private static void uploadLines(PathLines lines, Upload upload, ByteString mounted) throws IOException {
+  private static void uploadLines(PathLines lines, Upload upload, ByteString mounted)
+      throws IOException {
     ByteString paths = ByteString.EMPTY;
     for (ByteString line = lines.next(); line != null; line = lines.next()) {
       paths = paths.concat(toListEntry(line, mounted, false)).concat(NUL);

@@ -172,7 +172,8 @@ class WarmupPermissionsTest extends JobsInMemory {
     String lines = "/mnt/a \r\n  \n/mnt/c\r\n/mnt/a\n" + "/mnt/b\r".repeat(10_000);
     WarmupJobs jobs = open();
     WarmupXattrs xattrs =
-        new WarmupXattrs(jobs, "/mnt", (file, part) -> part.take(ByteString.copyFromUtf8(lines).newInput()));
+        new WarmupXattrs(
+            jobs, "/mnt", (file, part) -> part.take(ByteString.copyFromUtf8(lines).newInput()));
     ByteString request = ByteString.copyFromUtf8("add\nlist\n/list");
 
     assertThatThrownBy(() -> xattrs.set(MEMBER, list, request)).hasMessage(ErrorCode.EACCES.text());

@@ -41,7 +41,19 @@ class WarmupRequestsTest extends JobsInMemory {
         new WarmupXattrs(
             jobs,
             "/mnt",
-            (file, part) -> part.take(ByteString.copyFromUtf8("/mnt/d/f\n/elsewhere\n\n/mnt/none").newInput()));
+            (file, part) ->
+                part.take(ByteString.copyFromUtf8("/mnt/d/f\n/elsewhere\n\n/mnt/none").newInput()));
+
+    attributes.set(ADMIN, d, ByteString.copyFromUtf8("add\nsingle\n/d\ndisk\n/mnt\n/"));
+    end(jobs, 1);
+    assertThat(attributes.get(ADMIN, d).toStringUtf8()).isEqualTo("finished");
+
+    attributes.set(ADMIN, list, ByteString.copyFromUtf8("add\nlist\n/list\ndisk\n/mnt\n/\n"));
+    end(jobs, 2);
+    assertThat(attributes.get(ADMIN, list).toStringUtf8()).isEqualTo("finished, 2 of 3 failed");
+    assertThat(failed(2)).containsOnlyKeys("!/elsewhere", "/none");
+    assertThat(attributes.list(ADMIN).toStringUtf8())
+        .isEqualTo("1 /d finished\n2 /list finished, 2 of 3 failed\n");
 
     attributes.set(ADMIN, d, ByteString.copyFromUtf8("cancel\nsingle\n/d"));
     assertThatThrownBy(() -> attributes.get(ADMIN, root)).hasMessageContaining("no data");

@@ -2,9 +2,9 @@ package io.curvefs.client.file.volume;
 
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
-import io.curvefs.runtime.flow.ByteRateLimiter;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.flow.ByteRateLimiter;
 import io.curvefs.runtime.time.PoolShutdown;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;

@@ -6,10 +6,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.client.file.volume.FileDefragmenter.ChunkMoveResult;
-import io.curvefs.runtime.flow.ByteRateLimiter;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.flow.ByteRateLimiter;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.device.fault.FaultyDevice.Operation;
 import java.io.IOException;
