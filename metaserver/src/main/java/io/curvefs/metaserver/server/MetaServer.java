@@ -104,6 +104,7 @@ public final class MetaServer implements AutoCloseable {
   private final ServerMetrics metrics;
   private @Nullable LeadershipTransfer leadershipTransfer;
   private @Nullable ReadinessCheck readiness;
+  private volatile boolean isClosing;
 
   private MetaServer(
       MetaServerConfig config, MeterRegistry registry, ServerEnvironment environment) {
@@ -162,7 +163,15 @@ public final class MetaServer implements AutoCloseable {
   private MetaServer startOrClose(
       Runnable waiting, Consumer<String> fatal, LongSupplier maintenanceClock) throws IOException {
     try {
-      start(waiting, fatal, maintenanceClock);
+      Consumer<String> unlessClosing =
+          message -> {
+            if (isClosing) { // closing interrupts tasks, whose file operations then fail
+              log.debug("a task failed while the server was stopping: {}", message);
+            } else {
+              fatal.accept(message);
+            }
+          };
+      start(waiting, unlessClosing, maintenanceClock);
       return this;
     } catch (IOException | RuntimeException | Error e) {
       close();
@@ -647,6 +656,7 @@ public final class MetaServer implements AutoCloseable {
 
   @Override
   public void close() {
+    isClosing = true;
     // first, because metric readers outlive the server and would read the resources closed below
     metrics.close();
     resources.close();

@@ -23,6 +23,7 @@ import java.io.IOException;
 import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -30,6 +31,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -311,5 +313,30 @@ class MetaServerTest {
                     LeasePeriods.DEFAULT))
         .hasMessageContaining("--zone")
         .hasMessageContaining("'" + zone + "'");
+  }
+
+  @Test
+  void a_task_that_the_stop_interrupts_is_no_fatal_error() throws IOException {
+    List<String> reported = new ArrayList<>();
+    List<Consumer<String>> tasks = new ArrayList<>();
+    ServerEnvironment system = ServerEnvironment.SYSTEM;
+    ServerEnvironment environment =
+        new ServerEnvironment(
+            system.scheduler(),
+            system.network(),
+            raft -> {
+              tasks.add(raft.fatal());
+              return system.raftHosts().open(raft);
+            },
+            system.objectStores(),
+            system.raftPorts(),
+            system.disk());
+    MetaServer server = MetaServer.start(alone(1), registry, () -> {}, reported::add, environment);
+
+    tasks.get(0).accept("the disk has failed");
+    server.close();
+    tasks.get(0).accept("interrupted");
+
+    assertThat(reported).containsExactly("the disk has failed");
   }
 }
