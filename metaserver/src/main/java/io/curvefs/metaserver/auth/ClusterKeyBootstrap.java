@@ -43,8 +43,7 @@ import org.slf4j.LoggerFactory;
  * there. A server that joins later or has a new disk fetches it from any server with an admin
  * token.
  *
- * <p>Founding servers without a token trust the addresses in {@code --peers} once, so that the
- * command lines of earlier versions still work.
+ * <p>Founding servers without a token trust the addresses in {@code --peers} once.
  *
  * @param waiting called once if this server is listening but has to wait for another
  */

@@ -107,11 +107,15 @@ public final class WatchedReplica implements ReplicaWatcher {
       ByteBuffer bytes = ByteBuffer.wrap(Files.readAllBytes(file));
       if (bytes.remaining() >= Integer.BYTES
           && bytes.getInt() == Checksums.crc32c(bytes.duplicate())) {
-        ReplicaIntegrity stored = ReplicaIntegrity.parseFrom(bytes);
+        ReplicaIntegrity.Builder stored = ReplicaIntegrity.parseFrom(bytes).toBuilder();
         // Release 0.9 stored only the time of a difference, so it may be as old as the log.
-        return stored.getDiffersMillis() != 0 && stored.getDisputedIndex() == 0
-            ? stored.toBuilder().setDisputedIndex(1).build()
-            : stored;
+        if (stored.getDiffersMillis() != 0 && stored.getDisputedIndex() == 0) {
+          stored.setDisputedIndex(1);
+        }
+        if (stored.getCopiedMillis() != stored.getIndexedCopyMillis()) {
+          stored.clearCopiedIndex(); // it was copied during a return to 0.9
+        }
+        return stored.clearIndexedCopyMillis().build();
       }
     } catch (IOException e) {
       log.trace("a replica has no result of a check");
@@ -122,7 +126,8 @@ public final class WatchedReplica implements ReplicaWatcher {
   @GuardedBy("this")
   private void store(ReplicaIntegrity next) throws IOException {
     result = next;
-    byte[] message = next.toByteArray();
+    byte[] message =
+        next.toBuilder().setIndexedCopyMillis(next.getCopiedMillis()).build().toByteArray();
     ByteBuffer bytes = ByteBuffer.allocate(Integer.BYTES + message.length);
     bytes.putInt(Checksums.crc32c(ByteBuffer.wrap(message))).put(message);
     LocalFiles.publish(Files.write(file.resolveSibling(FILE + ".new"), bytes.array()), file);

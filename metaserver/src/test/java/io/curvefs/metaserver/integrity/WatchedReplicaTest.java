@@ -4,10 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.proto.ReplicaIntegrity;
+import io.curvefs.runtime.io.Checksums;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Arrays;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -24,6 +28,24 @@ class WatchedReplicaTest {
     assertThat(watch(false).status().hasCopiedIndex()).isTrue();
 
     watch(false).onSnapshotLoad();
+
+    assertThat(watch(false).status().hasCopiedIndex()).isFalse();
+  }
+
+  @Test
+  void a_copy_during_a_return_to_the_previous_release_is_noticed() throws IOException {
+    watch(true).onStarted(null);
+    Path file = directory.resolve("checked");
+    byte[] stored = Files.readAllBytes(file);
+    byte[] message = // it sets the time, and keeps the fields that it does not know
+        ReplicaIntegrity.parseFrom(Arrays.copyOfRange(stored, Integer.BYTES, stored.length))
+            .toBuilder()
+            .setCopiedMillis(1)
+            .build()
+            .toByteArray();
+    ByteBuffer bytes = ByteBuffer.allocate(Integer.BYTES + message.length);
+    Files.write(
+        file, bytes.putInt(Checksums.crc32c(ByteBuffer.wrap(message))).put(message).array());
 
     assertThat(watch(false).status().hasCopiedIndex()).isFalse();
   }

@@ -40,7 +40,7 @@ public final class BackupStatusReport {
     return backup.hasTime() ? Optional.of(TimeFormat.instant(backup.getTime())) : Optional.empty();
   }
 
-  /** With an older metaserver, a manual backup is known only while it is the newest of all. */
+  /** An earlier release has recorded a manual backup only in its hold. */
   private static Optional<Instant> newestManual(FileSystemStatus status) {
     ObjectHolds holds = status.getFileSystem().getHolds();
     if (holds.getLastManualBackupMillis() != 0) {

@@ -11,7 +11,9 @@ import java.util.Objects;
  * @param problem why the counts of a check are incomplete, or the warning of a warmup; else empty
  */
 public record WarmupTierUsage(PersistentCacheTier tier, long files, long bytes, String problem) {
-  /** Defaults {@code problem} to empty, because a mount running an older version omits it. */
+  /**
+   * Defaults {@code problem} to empty, because a job that an earlier release has saved lacks it.
+   */
   public WarmupTierUsage {
     problem = Objects.requireNonNullElse(problem, "");
   }
