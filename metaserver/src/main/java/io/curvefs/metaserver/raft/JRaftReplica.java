@@ -360,7 +360,8 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
 
   @Override
   public boolean isLastCopy() {
-    return !machine.hasOthers();
+    // After a start, the state machine knows only the members that it has applied so far.
+    return ((JRaftNode) node).getCurrentConf().listPeers().equals(List.of(JRaftHost.peer(self)));
   }
 
   @Override

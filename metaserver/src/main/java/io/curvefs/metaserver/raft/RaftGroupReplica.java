@@ -201,7 +201,7 @@ public interface RaftGroupReplica<O> extends AutoCloseable {
   /** Blocks until the current {@link #rows} are on disk, and no longer depend on the log. */
   void flushRows();
 
-  /** Whether this replica is its group's only member, as far as it has applied its log. */
+  /** Whether this replica is its group's only member, according to the end of its log. */
   boolean isLastCopy();
 
   /**

@@ -11,7 +11,6 @@ import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RocksDbFiles;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowSalvager;
-import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.metaserver.store.SalvageKeys;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.metaserver.store.WriteSet;
@@ -291,15 +290,8 @@ public final class StoppedReplicas implements AutoCloseable {
           }
           WriteSet changes = new WriteSet(copy.writerView());
           LogEntry change = change(entry);
-          try {
-            if (change != null) {
-              applier.apply(change, index, changes);
-            }
-          } catch (RuntimeException e) {
-            if (!hasLostRows || e instanceof RowStoreFailedException) {
-              throw e;
-            }
-            changes = new WriteSet(copy); // the entry has met an inconsistency
+          if (change != null) {
+            applier.apply(change, index, changes);
           }
           write(copy, changes, index);
         }

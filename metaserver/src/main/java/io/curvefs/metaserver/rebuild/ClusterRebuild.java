@@ -11,7 +11,6 @@ import io.curvefs.metaserver.raft.StoppedReplicas;
 import io.curvefs.metaserver.rebuild.RebuildReport.FileSystemRepairs;
 import io.curvefs.metaserver.rebuild.RebuildReport.GroupSource;
 import io.curvefs.metaserver.rebuild.RebuildReport.Salvage;
-import io.curvefs.metaserver.state.DataGroupStateMachine;
 import io.curvefs.metaserver.store.DamagedDataException;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.ReplicaRowStore;
@@ -21,6 +20,7 @@ import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.metaserver.store.SplitKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.Cluster;
+import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.GroupSplit;
 import io.curvefs.proto.ServerInfo;
@@ -100,7 +100,15 @@ public final class ClusterRebuild implements AutoCloseable {
     LocalFiles.createPrivateDirectory(staging);
     List<GroupSource> used = new ArrayList<>();
     requireSources(List.of(0));
-    used.add(copy(0, new CoordinatorStateMachine()));
+    CoordinatorStateMachine machine = new CoordinatorStateMachine();
+    // A coordinator that has lost rows is refused, so its log need not be applied.
+    used.add(
+        copy(
+            0,
+            (entry, index, rows) ->
+                rows.get(SalvageKeys.marker()) == null
+                    ? machine.apply(entry, index, rows)
+                    : CoordinatorOutcome.getDefaultInstance()));
     ReplicaRowStore coordinator = store(0);
     settleSplit(coordinator);
     List<Integer> ids = new ArrayList<>();
@@ -108,7 +116,7 @@ public final class ClusterRebuild implements AutoCloseable {
     requireSources(ids);
     Map<Integer, RebuiltGroup> groups = new TreeMap<>();
     for (int id : ids) {
-      used.add(copy(id, new DataGroupStateMachine()));
+      used.add(copy(id, new SalvageReplay()));
       RebuiltGroup group = new RebuiltGroup(id, store(id), store(id)::write, clock);
       group.change(rows -> rows.delete(SplitKeys.seal()));
       groups.put(id, group);

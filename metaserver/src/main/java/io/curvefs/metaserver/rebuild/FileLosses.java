@@ -1,10 +1,10 @@
 package io.curvefs.metaserver.rebuild;
 
 import java.nio.ByteBuffer;
-import java.nio.charset.StandardCharsets;
-import org.jspecify.annotations.Nullable;
+import java.util.Arrays;
+import java.util.List;
 
-/** Notes the loss of each inode of a file system in the scratch rows, until its path is known. */
+/** Notes the losses of each inode of a file system in the scratch rows, until its path is known. */
 record FileLosses(int fileSystem, ScratchRows scratch) {
   /** No table of {@link RowKeys} has this byte. */
   private static final byte TABLE = 0x04;
@@ -13,13 +13,22 @@ record FileLosses(int fileSystem, ScratchRows scratch) {
     return ByteBuffer.allocate(13).put(TABLE).putInt(fileSystem).putLong(inode).array();
   }
 
-  /** Replaces an earlier loss of the same inode. */
-  void put(long inode, FileLoss loss) {
-    scratch.put(key(inode), loss.name().getBytes(StandardCharsets.US_ASCII));
+  void add(long inode, FileLoss loss) {
+    scratch.put(key(inode), new byte[] {(byte) (bits(inode) | bit(loss))});
   }
 
-  @Nullable FileLoss get(long inode) {
-    byte[] name = scratch.get(key(inode));
-    return name == null ? null : FileLoss.valueOf(new String(name, StandardCharsets.US_ASCII));
+  List<FileLoss> get(long inode) {
+    int bits = bits(inode);
+    return Arrays.stream(FileLoss.values()).filter(loss -> (bits & bit(loss)) != 0).toList();
+  }
+
+  private int bits(long inode) {
+    byte[] stored = scratch.get(key(inode));
+    return stored == null ? 0 : stored[0];
+  }
+
+  @SuppressWarnings("EnumOrdinal") // the scratch rows do not outlast the process
+  private static int bit(FileLoss loss) {
+    return 1 << loss.ordinal();
   }
 }

@@ -22,7 +22,6 @@ import io.curvefs.proto.RemoveDentry;
 import io.curvefs.proto.Reparent;
 import io.curvefs.runtime.time.WallClock;
 import java.nio.ByteBuffer;
-import java.nio.charset.StandardCharsets;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -139,30 +138,28 @@ final class NamespaceRepair {
         marked[0]);
   }
 
-  private byte[] reportedNames() {
-    return ByteBuffer.allocate(5).put(REPORTED).putInt(id).array();
+  @SuppressWarnings("EnumOrdinal") // the scratch rows do not outlast the process
+  private byte[] reportedNames(FileLoss loss) {
+    return ByteBuffer.allocate(6).put(REPORTED).putInt(id).put((byte) loss.ordinal()).array();
   }
 
   /** Notes a name for {@link #reportLosses}, because its path is known only at the end. */
   private void report(Link link, FileLoss loss) {
-    scratch.put(link.encode(reportedNames()), loss.name().getBytes(StandardCharsets.US_ASCII));
+    scratch.put(link.encode(reportedNames(loss)), new byte[0]);
   }
 
   private void reportLosses(LossListener to) {
-    FileLoss ofRoot = losses.get(ROOT);
-    if (ofRoot != null) {
-      to.onLoss(fileSystem.getName(), "/", ofRoot);
+    losses.get(ROOT).forEach(loss -> to.onLoss(fileSystem.getName(), "/", loss));
+    for (FileLoss loss : FileLoss.values()) {
+      byte[] prefix = reportedNames(loss);
+      scratch
+          .view()
+          .forEachRow(
+              prefix,
+              row ->
+                  to.onLoss(
+                      fileSystem.getName(), path(Link.decode(row.key(), prefix.length)), loss));
     }
-    byte[] prefix = reportedNames();
-    scratch
-        .view()
-        .forEachRow(
-            prefix,
-            row ->
-                to.onLoss(
-                    fileSystem.getName(),
-                    path(Link.decode(row.key(), prefix.length)),
-                    FileLoss.valueOf(new String(row.value(), StandardCharsets.US_ASCII))));
   }
 
   private RebuiltGroup group(int group) {
@@ -252,18 +249,18 @@ final class NamespaceRepair {
     if (inode.getNlink() == 0 || inode.getId() == ROOT || inode.getId() == foundDirectory) {
       return;
     }
-    FileLoss loss = listener == null ? null : losses.get(inode.getId());
-    if (loss != null) {
-      links.forEach(link -> report(link, loss));
-    }
-    if (loss == FileLoss.INCOMPLETE) {
-      links.forEach(this::removeName);
-      links.clear();
-    }
+    List<FileLoss> lost = listener == null ? List.of() : losses.get(inode.getId());
+    boolean isIncomplete = lost.contains(FileLoss.INCOMPLETE);
     if (links.isEmpty()) {
-      links.add(
-          addToFound(
-              inode.getId(), inode.getType(), loss == FileLoss.INCOMPLETE ? ".incomplete" : ""));
+      links.add(addToFound(inode.getId(), inode.getType(), isIncomplete ? ".incomplete" : ""));
+      lost.forEach(loss -> report(links.get(0), loss));
+    } else {
+      lost.forEach(loss -> links.forEach(link -> report(link, loss)));
+      if (isIncomplete) {
+        links.forEach(this::removeName);
+        links.clear();
+        links.add(addToFound(inode.getId(), inode.getType(), ".incomplete"));
+      }
     }
     if (inode.getType() == FileType.DIRECTORY) {
       Link kept =

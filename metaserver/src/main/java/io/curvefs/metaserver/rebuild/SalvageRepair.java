@@ -130,22 +130,26 @@ record SalvageRepair(
       group.deleteAll(RowKeys.inode(id(), inode));
       return;
     }
-    if (group.rows().get(SalvageKeys.doubtful(id(), inode)) != null) {
-      losses.put(inode, FileLoss.DOUBTFUL);
-    }
+    noteDoubt(group, inode);
     Inode.Builder repaired = stored.toBuilder();
     if (stored.getType() == FileType.DIRECTORY && stored.getNlink() == 0) {
       group.deleteAll(RowKeys.dentries(id(), inode));
     } else if (stored.getType() == FileType.DIRECTORY) {
       countEntries(group, repaired);
       if (repaired.getEntries() < stored.getEntries()) {
-        losses.put(inode, FileLoss.LOST_NAMES);
+        losses.add(inode, FileLoss.LOST_NAMES);
       }
     } else if (stored.getType() == FileType.REGULAR) {
       checkChunks(group, repaired);
     }
     if (!repaired.build().equals(stored)) {
       group.change(rows -> rows.put(RowKeys.inode(id(), inode), repaired));
+    }
+  }
+
+  private void noteDoubt(RebuiltGroup group, long inode) {
+    if (group.rows().get(SalvageKeys.doubtful(id(), inode)) != null) {
+      losses.add(inode, FileLoss.DOUBTFUL);
     }
   }
 
@@ -171,7 +175,7 @@ record SalvageRepair(
             RowKeys.chunks(id(), file.getId()),
             row -> allocated[0] += InodeIndexes.allocatedBytes(row.parse(Chunk.parser())));
     if (allocated[0] != file.getAllocated()) {
-      losses.put(file.getId(), FileLoss.INCOMPLETE);
+      losses.add(file.getId(), FileLoss.INCOMPLETE);
       file.setAllocated(allocated[0]);
       if (file.hasTrashed()) { // it must not be restored under its name
         file.clearTrashed().setNlink(1);
@@ -187,7 +191,8 @@ record SalvageRepair(
       Inode.Builder inode = NamespaceRepair.newDirectory(directory, RECREATED_MODE, clock);
       countEntries(group, inode);
       group.change(rows -> rows.put(RowKeys.inode(id(), directory), inode));
-      losses.put(directory, FileLoss.LOST_ATTRIBUTES);
+      losses.add(directory, FileLoss.LOST_ATTRIBUTES);
+      noteDoubt(group, directory);
     }
   }
 
@@ -202,8 +207,8 @@ record SalvageRepair(
               QueuedUpload upload = row.parse(QueuedUpload.parser());
               if (blocks.block(upload.getInode(), upload.getSlice()) == null
                   && blocks.isReferenced(upload)
-                  && losses.get(upload.getInode()) != FileLoss.INCOMPLETE) {
-                losses.put(upload.getInode(), FileLoss.UNREADABLE);
+                  && !losses.get(upload.getInode()).contains(FileLoss.INCOMPLETE)) {
+                losses.add(upload.getInode(), FileLoss.UNREADABLE);
               }
             });
     group.deleteAll(RowKeys.uploadQueue(id()));

@@ -10,6 +10,7 @@ import io.curvefs.metaserver.gc.InlineBlockUploader;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.integrity.ReplicaHealth;
 import io.curvefs.metaserver.node.ServerMetrics;
+import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.service.NamespaceService;
 import io.curvefs.metaserver.service.SharedPoll;
 import io.curvefs.metaserver.service.ViewReader;
@@ -232,31 +233,26 @@ record RequestDispatcher(
       group.countRequest();
     }
     try {
-      return withLeaderHint(
-          id,
-          leaders,
-          () ->
-              group.raft().isLastCopy()
-                  ? failIfLost(id, () -> work.apply(group))
-                  : work.apply(group));
+      return withLeaderHint(id, leaders, () -> failIfLost(group.raft(), () -> work.apply(group)));
     } catch (IllegalArgumentException e) {
       return RpcErrors.failedWith(ErrorCode.BAD_REQUEST, String.valueOf(e.getMessage()));
     }
   }
 
-  /** Fails a request at once if it needs a corrupt row, because no retry could succeed. */
+  /** Fails a request at once if it needs a corrupt row of a last copy, as no retry can succeed. */
   private static <T> CompletableFuture<T> failIfLost(
-      RaftGroupId group, Supplier<CompletableFuture<T>> work) {
+      RaftGroupReplica<?> replica, Supplier<CompletableFuture<T>> work) {
     return started(work)
         .exceptionallyCompose(
             failure ->
                 RpcErrors.unwrap(failure) instanceof RowStoreFailedException failed
                         && failed.isDamage()
                         && !DamageMarker.isReadError(String.valueOf(failed.getMessage()))
+                        && replica.isLastCopy()
                     ? RpcErrors.failedWith(
                         ErrorCode.EIO,
                         "this part of the metadata of group %s is damaged: see 'curvefs cluster'"
-                            .formatted(group))
+                            .formatted(replica.id()))
                     : CompletableFuture.failedFuture(failure));
   }
 

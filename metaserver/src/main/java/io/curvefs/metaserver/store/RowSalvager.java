@@ -8,6 +8,8 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
+import org.rocksdb.BlockBasedTableConfig;
 import org.rocksdb.LiveFileMetaData;
 import org.rocksdb.Options;
 import org.rocksdb.RocksDB;
@@ -34,6 +36,10 @@ public final class RowSalvager implements AutoCloseable {
   private final Path directory;
   private final Options options;
   private final RocksDB db;
+
+  /** The same store without its Bloom filters, whose damage fails every lookup in their table. */
+  private final RocksDB unfiltered;
+
   private final List<Row> batch = new ArrayList<>();
   private boolean isComplete = true;
 
@@ -44,18 +50,34 @@ public final class RowSalvager implements AutoCloseable {
     this.directory = directory;
     // With these settings, a table that cannot be opened fails only the reads that need it.
     this.options = memory.options().setParanoidChecks(false).setMaxOpenFiles(OPEN_FILES_MAX);
+    RocksDB filtered = null;
     try {
-      this.db = RocksDB.openReadOnly(options, directory.toString());
+      filtered = RocksDB.openReadOnly(options, directory.toString());
+      options.setTableFormatConfig(new BlockBasedTableConfig());
+      this.unfiltered = RocksDB.openReadOnly(options, directory.toString());
+      this.db = filtered;
     } catch (RocksDBException e) {
+      if (filtered != null) {
+        filtered.close();
+      }
       options.close();
       throw RocksDbFiles.failure("cannot open " + directory, e);
+    }
+  }
+
+  /** Tries the filters first, because they can rule out that a damaged block has the row. */
+  private byte @Nullable [] get(byte[] key) throws RocksDBException {
+    try {
+      return db.get(key);
+    } catch (RocksDBException e) {
+      return unfiltered.get(key);
     }
   }
 
   /** Returns the index of the last entry that the rows include, or 0 if that row is damaged. */
   public long appliedIndex() {
     try {
-      byte[] stored = db.get(RowKeys.appliedIndex());
+      byte[] stored = get(RowKeys.appliedIndex());
       return stored == null ? 0 : ByteBuffer.wrap(stored).getLong();
     } catch (RocksDBException e) {
       return 0;
@@ -90,7 +112,7 @@ public final class RowSalvager implements AutoCloseable {
 
   private void add(Row found) {
     try {
-      byte[] current = db.get(found.key());
+      byte[] current = get(found.key());
       if (current != null) {
         batch.add(new Row(found.key(), current));
       }
@@ -123,6 +145,7 @@ public final class RowSalvager implements AutoCloseable {
 
   @Override
   public void close() {
+    unfiltered.close();
     db.close();
     options.close();
   }

@@ -445,6 +445,27 @@ public abstract class ReplicatedLogContract {
   }
 
   @Test
+  void a_replica_is_the_last_copy_only_while_its_group_has_no_other_member() throws Exception {
+    start(1);
+    Server founder = leader();
+    assertThat(founder.group.isLastCopy()).isTrue();
+
+    Server second = join();
+    assertThat(second.group.isLastCopy()).as("waiting to be added").isFalse();
+    move(List.of(founder), second.address, null);
+    assertThat(founder.group.isLastCopy()).isFalse();
+
+    second.stop();
+    founder.stop();
+    founder.start(List.of(founder.address));
+    assertThat(founder.group.isLastCopy()).as("before it has applied its log again").isFalse();
+
+    second.start(List.of());
+    move(List.copyOf(servers), null, founder.address);
+    assertThat(second.group.isLastCopy()).isTrue();
+  }
+
+  @Test
   void a_new_member_that_does_not_run_changes_nothing() throws Exception {
     List<HostPort> members = start(1);
     Server leader = leader();

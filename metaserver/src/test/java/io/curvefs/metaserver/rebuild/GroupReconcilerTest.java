@@ -45,10 +45,12 @@ import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Mutation;
 import io.curvefs.proto.ObjectHold.Kind;
+import io.curvefs.proto.Outcome;
 import io.curvefs.proto.Partition;
 import io.curvefs.proto.PrepareTransaction;
 import io.curvefs.proto.RemoveDentry;
 import io.curvefs.proto.Reparent;
+import io.curvefs.proto.RequestId;
 import io.curvefs.proto.Slice;
 import io.curvefs.proto.SpaceCheck;
 import io.curvefs.proto.Timestamp;
@@ -162,7 +164,7 @@ class GroupReconcilerTest {
       }
       List<Long> surviving = inodes();
 
-      seen.addAll(salvage().values());
+      salvage().forEach(loss -> seen.add(loss.getValue()));
 
       assertThat(inodes()).containsAll(surviving);
       for (int group = 1; group <= 3; group++) {
@@ -207,14 +209,59 @@ class GroupReconcilerTest {
 
     String path = "/" + directory.name;
     assertThat(salvage())
-        .isEqualTo(
-            Map.of(
-                path,
-                FileLoss.LOST_ATTRIBUTES,
-                path + "/" + lost.name,
-                FileLoss.LOST,
-                path + "/" + incomplete.name,
-                FileLoss.INCOMPLETE));
+        .containsExactlyInAnyOrder(
+            Map.entry(path, FileLoss.LOST_ATTRIBUTES),
+            Map.entry(path + "/" + lost.name, FileLoss.LOST),
+            Map.entry(path + "/" + incomplete.name, FileLoss.INCOMPLETE));
+  }
+
+  @Test
+  void a_doubtful_file_is_listed_even_without_a_name_and_doubt_is_listed_beside_another_loss()
+      throws IOException {
+    Name directory = create(ROOT, 2, FileType.DIRECTORY);
+    Name nameless = create(directory.child, 2, FileType.REGULAR);
+    survive(history.size(), history.size(), history.size());
+    lose(
+        2,
+        List.of(
+            RowKeys.dentry(FS, directory.child, nameless.name.getBytes(StandardCharsets.UTF_8))));
+    for (Name name : List.of(directory, nameless)) {
+      survivor.get(2).change(rows -> rows.put(SalvageKeys.doubtful(FS, name.child), new byte[0]));
+    }
+
+    assertThat(salvage())
+        .containsExactlyInAnyOrder(
+            Map.entry("/" + directory.name, FileLoss.LOST_NAMES),
+            Map.entry("/" + directory.name, FileLoss.DOUBTFUL),
+            Map.entry(
+                "/lost+found." + CLOCK.now().getSeconds() + "/#" + nameless.child,
+                FileLoss.DOUBTFUL));
+  }
+
+  @Test
+  void a_file_is_listed_if_its_change_in_the_log_needs_the_lost_row_of_a_session()
+      throws IOException {
+    Name changed = create(ROOT, 1, FileType.REGULAR);
+    commit(changed.child, false);
+    create(ROOT, 1, FileType.REGULAR);
+    group(1).apply(LogEntry.newBuilder().setAdmitSession(AdmitSession.newBuilder().setSession(9)));
+    survive(history.size(), history.size(), history.size());
+    lose(1, List.of(RowKeys.session(9)));
+    Mutation.Builder truncate =
+        Mutation.newBuilder()
+            .setFileSystem(FS)
+            .setRequest(RequestId.newBuilder().setSession(9).setSequence(1));
+    truncate.addEffectsBuilder().getSetAttributesBuilder().setInode(changed.child).setLength(0);
+    LogEntry entry = LogEntry.newBuilder().setMutation(truncate).build();
+
+    RebuiltGroup group = survivor.get(1);
+    long index = group.skipEntries(1);
+    group.change(
+        rows ->
+            assertThat(new SalvageReplay().apply(entry, index, rows).getKind())
+                .isEqualTo(Outcome.Kind.UNKNOWN_SESSION));
+
+    assertThat(salvage()).containsExactly(Map.entry("/" + changed.name, FileLoss.DOUBTFUL));
   }
 
   @Test
@@ -271,9 +318,9 @@ class GroupReconcilerTest {
             });
   }
 
-  /** Returns the loss of each path. */
-  private Map<String, FileLoss> salvage() throws IOException {
-    Map<String, FileLoss> losses = new TreeMap<>();
+  /** Returns the losses with their paths. */
+  private List<Map.Entry<String, FileLoss>> salvage() throws IOException {
+    List<Map.Entry<String, FileLoss>> losses = new ArrayList<>();
     MemoryRows rows = new MemoryRows();
     ScratchRows scratch = new ScratchRows(rows, rows::write);
     GroupReconciler reconciler = new GroupReconciler(coordinator, survivor, CLOCK);
@@ -282,7 +329,7 @@ class GroupReconcilerTest {
     reconciler.skipInodeNumbers(
         survivor.keySet().stream().map(group -> new GroupSource(group, 1, CLOCK.now())).toList());
     reconciler.repairFileSystems(
-        scratch, count -> {}, (name, path, loss) -> losses.put(path, loss));
+        scratch, count -> {}, (name, path, loss) -> losses.add(Map.entry(path, loss)));
     Invariants.check(FS, survivor.values().stream().map(RebuiltGroup::rows).toList());
     return losses;
   }

@@ -81,7 +81,9 @@ class RowSalvagerTest {
   private ReplicaRowStore salvage() throws IOException {
     ReplicaRowStore copy =
         ReplicaRowStore.open(directory.resolve("copy" + copies++), memory, damage -> {});
-    try (RowSalvager salvager = new RowSalvager(directory.resolve("store"), memory)) {
+    // The other cache still has sound blocks from writing the tables.
+    try (SharedRocksDbMemory cold = new SharedRocksDbMemory(8 << 20, 8 << 20);
+        RowSalvager salvager = new RowSalvager(directory.resolve("store"), cold)) {
       salvager.copyTo(copy);
     }
     return copy;
@@ -173,6 +175,19 @@ class RowSalvagerTest {
       assertThat(copy.get(garbage)).isNull();
       assertThat(copy.get(onVolume)).isNull();
     }
+  }
+
+  @Test
+  void a_flipped_bit_in_a_filter_costs_nothing() throws IOException {
+    Path table = inodes();
+    flip(table, Files.size(table) - 3000); // the filter has 2,500 bytes, and 1,700 follow it
+
+    try (ReplicaRowStore copy = salvage()) {
+      assertThat(all(copy, RowKeys.inodes(FS))).hasSize(ROWS);
+      assertThat(all(copy, SalvageKeys.marker()).size()).isZero();
+    }
+    assertThatThrownBy(() -> RocksDbFiles.verifyClosed(directory.resolve("store")))
+        .isInstanceOf(DamagedDataException.class);
   }
 
   @Test
