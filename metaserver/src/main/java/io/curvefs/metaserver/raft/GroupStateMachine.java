@@ -156,6 +156,10 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
     return newestTerm;
   }
 
+  boolean isDamaged() {
+    return watcher.isDamaged();
+  }
+
   boolean hasOthers() {
     return hasOthers;
   }

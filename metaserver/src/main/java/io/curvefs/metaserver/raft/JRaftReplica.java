@@ -260,6 +260,13 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
 
   @Override
   public CompletableFuture<@Nullable Void> changeMembers(Set<HostPort> members) {
+    if (machine.isDamaged()) { // with a second member it would stop, and leave no majority
+      return CompletableFuture.failedFuture(
+          new ErrorCodeException(
+              ErrorCode.WRONG_STATE,
+              "the leader's replica of group %s is damaged, so it takes no new member: see 'curvefs cluster'"
+                  .formatted(id)));
+    }
     return change(JRaftHost.configuration(members));
   }
 

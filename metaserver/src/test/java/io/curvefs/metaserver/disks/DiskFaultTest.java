@@ -1,6 +1,7 @@
 package io.curvefs.metaserver.disks;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.metaserver.backup.BackupReader;
 import io.curvefs.metaserver.backup.DataDirectoryRestorer;
@@ -200,7 +201,7 @@ class DiskFaultTest {
     cluster.start(1);
     for (int flushes = 0; DiskFaultCell.damageRecords(cluster.data(1)).isEmpty(); flushes++) {
       assertThat(flushes).as("flushes without a compaction").isLessThan(20);
-      cluster.flushRows(1);
+      cluster.dataReplica(1).flushRows();
       cluster.createFiles(1);
     }
 
@@ -208,6 +209,9 @@ class DiskFaultTest {
 
     assertThat(cluster.exits()).isEmpty();
     assertThat(cluster.countServed()).isBetween(380, cluster.acknowledged().size() - 1);
+    HostPort second = new HostPort("127.0.0.1", FreePorts.pair());
+    assertThatThrownBy(() -> cluster.dataReplica(1).replaceMember(second, null, null).join())
+        .hasMessageContaining("takes no new member");
     return "served";
   }
 

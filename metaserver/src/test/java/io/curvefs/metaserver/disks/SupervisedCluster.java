@@ -450,8 +450,8 @@ final class SupervisedCluster implements AutoCloseable {
     }
   }
 
-  void flushRows(int server) {
-    running.get(server).replicas.get(DATA_GROUP).flushRows();
+  RaftGroupReplica<?> dataReplica(int server) {
+    return running.get(server).replicas.get(DATA_GROUP);
   }
 
   long firstLogIndex(int server, int group) {
