@@ -15,7 +15,6 @@ public record CheckedDump(
     DumpHeader header,
     DumpTotals totals,
     DumpObjectReferences objects,
-    boolean hasSnapshots,
     boolean hasImports,
     UnuploadedFiles unuploaded,
     EntrySource source) {
@@ -115,15 +114,12 @@ public record CheckedDump(
     private final DumpObjectReferences.ObjectCollector objects =
         new DumpObjectReferences.ObjectCollector();
     private final UnuploadedFiles unuploaded = new UnuploadedFiles();
-    private boolean hasSnapshots;
     private boolean hasImports;
 
     @Override
     public void accept(DumpEntry entry) {
       objects.add(entry);
       unuploaded.add(entry);
-      hasSnapshots |=
-          entry instanceof DumpEntry.InodeEntry node && node.inode().getExtras().hasSnapshot();
       hasImports =
           hasImports
               || (entry instanceof DumpEntry.ExtentsEntry extents
@@ -132,13 +128,7 @@ public record CheckedDump(
 
     CheckedDump end(DumpHeader header, DumpTotals totals, EntrySource source) {
       return new CheckedDump(
-          header,
-          totals,
-          objects.end(header.nextSession()),
-          hasSnapshots,
-          hasImports,
-          unuploaded,
-          source);
+          header, totals, objects.end(header.nextSession()), hasImports, unuploaded, source);
     }
   }
 }

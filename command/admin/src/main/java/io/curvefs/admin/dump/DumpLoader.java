@@ -19,7 +19,6 @@ import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.GetUsage;
-import io.curvefs.proto.HoldChange;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.ReadReply;
@@ -187,9 +186,6 @@ public record DumpLoader(SessionOpener sessions, AdminClient client, String name
         throw new IOException("another load ran at the same time");
       }
       SliceIdReuseGuard.require(client, made, dump.objects());
-      if (dump.hasSnapshots()) {
-        requireSnapshotSupport(made);
-      }
       Integer retention = dump.header().writebackRetentionSeconds();
       if (retention != null) {
         client.callCoordinator(
@@ -293,20 +289,6 @@ public record DumpLoader(SessionOpener sessions, AdminClient client, String name
   /** A dump lacks the inherited keys, and no other credentials are meant for the old endpoint. */
   private static ImportSource anonymousIfInherited(ImportSource source) {
     return source.getInheritsKeys() ? source.toBuilder().setAnonymous(true).build() : source;
-  }
-
-  /** Raises the format version to 7, as any change of holds does. There is no hold 0 to cancel. */
-  private void requireSnapshotSupport(FileSystem fileSystem) throws IOException {
-    HoldChange.Builder change =
-        HoldChange.newBuilder().setFileSystem(fileSystem.getId()).setCancel(0);
-    try {
-      client.callCoordinator(
-          CoordinateRequest.newBuilder().setChangeHolds(change), CommandTimeouts.LONG);
-    } catch (IOException e) {
-      throw new IOException(
-          "the dump has snapshots, which need metaservers with format version 7: " + e.getMessage(),
-          e);
-    }
   }
 
   private void requireInodes(long wanted) throws IOException {

@@ -198,7 +198,7 @@ public final class DumpTreeImporter {
     meta.pendingWrites().hold(() -> HeldJournal.newBuilder().setAcceptsWrites(true).build());
     if (!meta.pendingWrites().isEnabled()) {
       throw new IOException(
-          "some files were not uploaded yet, which needs all metaservers to be up ");
+          "the dump has files that were not uploaded, and the metaservers have not enabled write-back in time: check 'curvefs cluster', and run the command again");
     }
   }
 

@@ -127,8 +127,7 @@ public final class NamespaceClient implements FileAttributeCache {
 
   /**
    * Returns a client with the same caches that can change snapshots, and nothing else. Every inode
-   * that it creates must have a {@code SnapshotMark}, and its removals bypass the trash. The
-   * cluster must have format version 7.
+   * that it creates must have a {@code SnapshotMark}, and its removals bypass the trash.
    */
   public NamespaceClient forSnapshotJob() {
     return new NamespaceClient(this, new MutationChannel(meta.mutations(), true));

@@ -7,9 +7,8 @@ import java.util.function.LongSupplier;
  * Limits how long a block mapping from a metaserver may be used. Blocks freed just after the
  * response are reallocated once the quarantine period has passed. A write or discard must therefore
  * start within a quarter of that period. Its {@linkplain WriteIntents intent} covers any further
- * delay; before format version 11, only the rest of the period does. A reader checks the time again
- * after reading, and refreshes mappings after half the period. The metaservers' safety margin
- * covers clock drift between hosts.
+ * delay. A reader checks the time again after reading, and refreshes mappings after half the
+ * period. The metaservers' safety margin covers clock drift between hosts.
  */
 final class BlockMapTtl {
   private static final long TRANSFER_NANOS_MAX = Duration.ofHours(1).toNanos();

@@ -185,7 +185,6 @@ final class WriteIntents {
   final class Permit implements AutoCloseable {
     private final int group;
 
-    /** Empty before format version 11. */
     private List<Intent> intents = List.of();
 
     private Permit(int group) throws ErrorCodeException {
