@@ -48,7 +48,16 @@ public record SimulatedMount(
   public static SimulatedMount connect(
       SimulatedCluster cluster, String fileSystem, SimulatedProcess process, MetaOptions options)
       throws ErrorCodeException {
-    // Half of the hosts send no protocol number, as mounts of the previous release do.
+    return connect(cluster, fileSystem, process, options, cluster.network().of(process));
+  }
+
+  /**
+   * Like {@link #connect}, but half of the processes send no protocol number, as mounts of the
+   * previous release do. Not for a mount whose connection also serves commands, such as gc.
+   */
+  public static SimulatedMount connectAsEitherRelease(
+      SimulatedCluster cluster, String fileSystem, SimulatedProcess process, MetaOptions options)
+      throws ErrorCodeException {
     int protocol = process.name().hashCode() % 2 == 0 ? ProtocolVersion.CURRENT : 0;
     return connect(cluster, fileSystem, process, options, cluster.network().of(process, protocol));
   }

@@ -44,7 +44,7 @@ final class CheckpointJob extends Machine {
   protected void boot(SimulatedProcess process) {
     try {
       SimulatedMount mount =
-          SimulatedMount.connect(
+          SimulatedMount.connectAsEitherRelease(
               cluster, Scenario.FILE_SYSTEM, process, SimulatedMount.options(true, OPERATION_MAX));
       DataMount data = disk == null ? new DataMount(mount) : DataMount.withJournal(mount, disk);
       while (true) {

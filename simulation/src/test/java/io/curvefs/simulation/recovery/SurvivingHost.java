@@ -52,7 +52,7 @@ final class SurvivingHost extends Machine {
   protected void boot(SimulatedProcess process) {
     try {
       NamespaceClient namespace =
-          SimulatedMount.connect(
+          SimulatedMount.connectAsEitherRelease(
                   cluster,
                   Scenario.FILE_SYSTEM,
                   process,

@@ -58,7 +58,8 @@ final class VolumeHost extends Machine {
       mount =
           new VolumeMount(
               simulation,
-              SimulatedMount.connect(cluster, Scenario.FILE_SYSTEM, started, options),
+              SimulatedMount.connectAsEitherRelease(
+                  cluster, Scenario.FILE_SYSTEM, started, options),
               gateway,
               boot,
               files.cache);
