@@ -15,7 +15,7 @@ An epoch takes ten hours, and its reads are given as random or sequential. Rows 
   new-model       four loads of a model of half the cache, after the dataset was removed or idle for a day
   tokens          one host with an empty disk cache reads 8 KiB samples from memcached
   workers         8 and 32 workers read ranges of a listing in order, on a mount with a heap of 21 GiB
-  mapped          a program reads tensors of 8 MiB from files of 4 GiB, at up to 2 GB/s; the target is the time of a simpler planner
+  mapped          tensors of 8 MiB are read from files of 4 GiB, at up to 2 GB/s; the target is the time of a simpler planner
   parquet         one column of ten
   lmdb            shuffled images of 110 KB whose pages fault one by one, from the store and from memcached
   videos          a decoder reads the first 100 KB of files of 30 MiB, or also their index and a clip
