@@ -103,6 +103,7 @@ class WarmupMatrixTest {
   @BeforeAll
   static void fill() {
     cluster = new Cluster(METASERVERS);
+    cluster.balance("pause").ok();
     cluster.createFileSystem("matrix");
     // The kernel lets each mount create one file at a time in a directory.
     List<Mount> writers = new ArrayList<>(List.of(cluster.mount("matrix")));

@@ -40,6 +40,7 @@ class LeaderKillTest {
   @BeforeAll
   static void start() {
     cluster = new Cluster(3);
+    cluster.balance("pause").ok();
     cluster.createFileSystem("three");
     mount = cluster.unmounted("three");
     impatient = cluster.unmounted("three", "meta_timeout=3", "attr_timeout=0");

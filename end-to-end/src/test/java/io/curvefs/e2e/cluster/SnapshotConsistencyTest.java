@@ -59,6 +59,7 @@ class SnapshotConsistencyTest {
   @BeforeEach
   void start() {
     cluster = new Cluster(3);
+    cluster.balance("pause").ok();
     cluster.createFileSystem(Storage.BUCKET, FILE_SYSTEM);
     writer = cluster.unmounted(FILE_SYSTEM);
     mover = cluster.unmounted(FILE_SYSTEM);

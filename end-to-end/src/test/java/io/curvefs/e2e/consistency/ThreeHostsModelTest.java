@@ -137,6 +137,7 @@ class ThreeHostsModelTest {
   @BeforeEach
   void start() throws Exception {
     cluster = new Cluster(3);
+    cluster.balance("pause").ok();
     awaitReplicas();
     cluster.createFileSystem(Storage.BUCKET, "model");
     mounts =

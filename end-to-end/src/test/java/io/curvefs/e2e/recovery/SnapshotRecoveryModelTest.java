@@ -70,6 +70,7 @@ class SnapshotRecoveryModelTest {
     s3 = MemoryS3Server.start();
     s3.bucket(NAME);
     cluster = new Cluster(3);
+    cluster.balance("pause").ok();
     run("fs", "create", NAME, "--bucket", NAME, bucketOptions());
     writer = cluster.unmounted(NAME);
     reader = cluster.unmounted(NAME, "cache_size=0");
