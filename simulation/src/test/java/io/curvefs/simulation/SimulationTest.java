@@ -45,6 +45,10 @@ class SimulationTest {
           "journal.recovered",
           "journal.host-lost");
 
+  private static final int VOLUME_SEEDS_MAX = 10;
+  private static final List<String> VOLUME_COUNTERS =
+      List.of("volumes.late-write", "volumes.read-exact", "volumes.cache-hit");
+
   @Test
   void one_seed_causes_no_violation() throws IOException {
     SeedSeries series = new SeedSeries();
@@ -73,9 +77,14 @@ class SimulationTest {
         LongStream.of(
             3L * SeedRun.RECOVERY_SEED_STEP,
             4L * SeedRun.RECOVERY_SEED_STEP,
-            SeedRun.ROLLBACK_SEED_STEP,
-            SeedRun.FIRST_VOLUME_SEED,
-            SeedRun.FIRST_VOLUME_SEED + SeedRun.VOLUME_SEED_STEP));
+            SeedRun.ROLLBACK_SEED_STEP));
+    for (int i = 0;
+        i < VOLUME_SEEDS_MAX && !series.counters().keySet().containsAll(VOLUME_COUNTERS);
+        i += 2) {
+      series.runTwoAtOnce(
+          LongStream.of(i, i + 1)
+              .map(n -> SeedRun.FIRST_VOLUME_SEED + n * SeedRun.VOLUME_SEED_STEP));
+    }
     series.finish();
 
     for (Procedure procedure : Procedure.values()) {
@@ -90,7 +99,7 @@ class SimulationTest {
         .containsKeys(WORKLOAD_COUNTERS.toArray(String[]::new))
         .containsKeys("splits.done", "splits.of-a-child", "splits.refused-on-volumes")
         .containsKeys("rollback.restore", "rollback.recover")
-        .containsKeys("volumes.late-write", "volumes.read-exact", "volumes.cache-hit");
+        .containsKeys(VOLUME_COUNTERS.toArray(String[]::new));
   }
 
   @Test
