@@ -17,6 +17,11 @@ attach() { # FILE-SYSTEM [OPTIONS [MOUNT-POINT]]
   mkdir -p "$at"
   "$home/bin/mount.curvefs" "$CURVEFS_META/$1" "$at" -o "cache_dir=$work/cache,cache_size=1G,mount_wait=60,log_file=$at.log${2:+,$2}"
 }
+admin_token() { # CHECKOUT may be a release without --admin
+  local scope=()
+  if "$cfs" cluster token create --help | grep -q -e --admin; then scope=(--admin); fi
+  "$cfs" cluster token create "${scope[@]}"
+}
 pieces() { awk -v n="$1" 'BEGIN { for (i = 0; i < n; i++) printf "%065535d\n", i }'; } # 64 KiB each: they compress well, and differ
 fill() (
   cd "$1"

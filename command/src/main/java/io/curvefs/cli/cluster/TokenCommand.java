@@ -17,7 +17,10 @@ import io.curvefs.proto.KeyStatus;
 import io.curvefs.proto.ListTokensRequest;
 import io.curvefs.runtime.auth.AccessToken;
 import io.curvefs.runtime.auth.GrantChecks;
+import io.curvefs.runtime.auth.TokenSource.Keyring;
 import java.io.IOException;
+import java.nio.file.FileSystemException;
+import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.time.Instant;
 import java.util.Comparator;
@@ -66,10 +69,10 @@ final class TokenCommand {
   @Command(
       name = "create",
       description = {
-        "Create a token and print it. It is one line and is shown only once. Store it in"
-            + " a host's /etc/curvefs/tokens, in a file named by --token-file or the mount"
-            + " option token_file, or in $CURVEFS_TOKEN.",
-        "Without --fs and --read-only, it is an admin token."
+        "Create a token and print it. It is one line and is shown only once. Store it, with mode"
+            + " 600, in a host's /etc/curvefs/tokens or in a file named by --token-file or the"
+            + " mount option token_file. $CURVEFS_TOKEN can hold it too.",
+        "Say what it allows with --fs, --read-only or both, or with --admin."
       })
   static final class CreateToken extends MetaServerRequestCommand {
     @Option(
@@ -82,6 +85,17 @@ final class TokenCommand {
         names = "--read-only",
         description = "Allow no changes; the token can only mount with -o ro.")
     private boolean readOnly;
+
+    @Option(
+        names = "--admin",
+        description = "Allow everything in the whole cluster, as a metaserver needs.")
+    private boolean admin;
+
+    @Option(
+        names = "--output",
+        paramLabel = "FILE",
+        description = "Append the token to this file, with mode 600, instead of printing it.")
+    private @Nullable Path output;
 
     @Option(
         names = "--expires",
@@ -100,6 +114,7 @@ final class TokenCommand {
 
     @Override
     public Integer call() throws IOException {
+      requireOneScope();
       Grant.Builder grant = Grant.newBuilder().setReadOnly(readOnly);
       if (fileSystem != null) {
         if (fileSystem.isEmpty()) { // an unset shell variable must not create an admin token
@@ -116,17 +131,57 @@ final class TokenCommand {
         // first, so that a failure here leaves no token that was never printed
         List<String> warnings =
             readOnly ? ReadOnlyTokenWarnings.find(client, grant.getFileSystemName()) : List.of();
+        if (output != null) {
+          prepare(output);
+        }
         AccessToken token = create(client, grant, note);
         warnings.forEach(warning -> System.err.println("curvefs: warning: " + warning));
         SourceTokenWarnings.print(
             SourceTokenWarnings.find(client, grant.getFileSystemName(), any -> true));
-        if (json) {
-          JsonOutput.print(toJson(token.grant()).with("token", token.text()));
-        } else {
-          System.out.println(token.text());
-        }
+        deliver(token);
       }
       return 0;
+    }
+
+    private void requireOneScope() {
+      boolean isRestricted = fileSystem != null || readOnly;
+      if (admin && isRestricted) {
+        throw new IllegalArgumentException(
+            "--admin allows everything, so it excludes --fs and --read-only: leave out --admin");
+      }
+      if (!admin && !isRestricted) {
+        throw new IllegalArgumentException(
+            "say what the token allows: 'curvefs cluster token create --fs NAME' lets a host mount"
+                + " one file system, and --read-only lets it only read. For a metaserver or an"
+                + " administrator, give --admin");
+      }
+    }
+
+    private static void prepare(Path file) throws IOException {
+      try {
+        Keyring.createPrivate(file);
+      } catch (FileSystemException e) {
+        throw new IOException(
+            "cannot write %s, so no token was created: choose another --output, or use sudo"
+                .formatted(file),
+            e);
+      }
+    }
+
+    private void deliver(AccessToken token) throws IOException {
+      String id = AccessToken.idText(token.grant().getId());
+      if (output != null) {
+        Keyring.append(output, token, (id + " " + note).strip());
+      }
+      if (json) {
+        JsonObject described = toJson(token.grant());
+        JsonOutput.print(
+            output == null
+                ? described.with("token", token.text())
+                : described.with("file", output.toString()));
+      } else {
+        System.out.println(output == null ? token.text() : "token " + id + " saved in " + output);
+      }
     }
   }
 

@@ -112,7 +112,7 @@ class AuthenticationTest {
           List.of(
               "cluster",
               "cluster enable-auth",
-              "cluster token create",
+              "cluster token create --admin",
               "cluster token list",
               "cluster token revoke 1",
               "cluster remove 1",

@@ -91,7 +91,7 @@ class ClusterRotateKeyTest {
       addToken(cluster, tokens);
       Path oldAdmin =
           Files.writeString(
-              directory.resolve("old"), cluster.members("token", "create").ok().out());
+              directory.resolve("old"), cluster.members("token", "create", "--admin").ok().out());
       Mount mount = cluster.mount("train", "token_file=" + tokens);
       Path stop = directory.resolve("stop");
       FutureTask<String> work =
@@ -112,7 +112,7 @@ class ClusterRotateKeyTest {
             "the mark", SOON, () -> cluster.run(List.of("clients")).out().contains(" (old) "));
         assertThat(cluster.members("token", "list").ok().out())
             .containsPattern("train +write +old ");
-        assertThat(cluster.members("token", "create", "--token-file", oldAdmin).oneLineError())
+        assertThat(cluster.members("token", "create", "--admin", "--token-file", oldAdmin).oneLineError())
             .contains("not an admin token any more");
         assertThat(cluster.members("rotate-key", "--grace", "9d").oneLineError()).contains("--end");
         addToken(cluster, tokens);
@@ -136,7 +136,7 @@ class ClusterRotateKeyTest {
 
         Path admin =
             Files.writeString(
-                directory.resolve("admin"), cluster.members("token", "create").ok().out());
+                directory.resolve("admin"), cluster.members("token", "create", "--admin").ok().out());
         interruptedRotation(cluster, admin);
         cluster.metaserver(2).kill();
         cluster.startMetaserver(2);

@@ -14,6 +14,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermission;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
@@ -191,6 +192,30 @@ public interface TokenSource {
       } catch (IOException e) {
         // the file does not exist or belongs to another user
         return new ParsedTokens(List.of(), List.of());
+      }
+    }
+
+    /**
+     * Creates a file that only its owner can access, or restricts an existing one.
+     *
+     * @throws IOException if a token could not be appended to it
+     */
+    public static void createPrivate(Path file) throws IOException {
+      if (Files.exists(file) && !Files.isRegularFile(file)) {
+        throw new IOException(file + " is not a regular file: name a file for the token");
+      }
+      Path directory = Objects.requireNonNull(file.toAbsolutePath().getParent());
+      if (!Files.isDirectory(directory)) {
+        Files.createDirectories(directory);
+      }
+      FileChannel.open(
+              file,
+              Set.of(StandardOpenOption.CREATE, StandardOpenOption.APPEND),
+              LocalFiles.OWNER_ONLY_FILE)
+          .close();
+      Set<PosixFilePermission> mode = Files.getPosixFilePermissions(file);
+      if (mode.retainAll(PosixFilePermissions.fromString("rw-------"))) {
+        Files.setPosixFilePermissions(file, mode);
       }
     }
 
