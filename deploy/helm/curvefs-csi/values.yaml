@@ -32,6 +32,8 @@ metaserver:
   antiAffinityKey: kubernetes.io/hostname
   # The pause between two restarts of a rollout, in which DNS caches drop a pod's old address.
   minReadySeconds: 60
+  # A port on which all pods can read the servers' metrics, such as 6702, without authentication. 0 disables it.
+  metricsPort: 0
   # Further options of 'curvefs metaserver', such as --block-cache-mib=1024.
   options: []
   env: []

@@ -1,6 +1,7 @@
 {{- if (.Values.metaserver).enabled }}
 {{- $values := .Values.metaserver }}
 {{- $name := printf "%s-metaserver" .Release.Name }}
+{{- $httpPort := $values.metricsPort | default 6702 }}
 {{- $peers := list }}
 {{- range $i, $address := splitList "," (include "curvefs.metaservers" .) }}
 {{- $peers = append $peers (printf "%d=%s" (add1 $i) $address) }}
@@ -18,7 +19,7 @@ spec:
   publishNotReadyAddresses: true
   selector:
     {{- include "curvefs.labels" (list . "metaserver") | nindent 4 }}
-  ports: [{name: rpc, port: 6700}, {name: raft, port: 6701}, {name: metrics, port: 6702}]
+  ports: [{name: rpc, port: 6700}, {name: raft, port: 6701}{{ with $values.metricsPort }}, {name: metrics, port: {{ . }}}{{ end }}]
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -82,7 +83,7 @@ spec:
           command: [curvefs-chart, metaserver, /data/metaserver]
           args:
             - --listen=0.0.0.0:6700
-            - --metrics=0.0.0.0:6702
+            - --metrics={{ if $values.metricsPort }}0.0.0.0{{ else }}127.0.0.1{{ end }}:{{ $httpPort }}
             - --peers={{ join "," $peers }}
             {{- range $values.options }}
             - {{ quote . }}
@@ -94,8 +95,14 @@ spec:
           {{- with $values.envFrom }}
           envFrom: {{ toJson . }}
           {{- end }}
-          ports: [{name: metrics, containerPort: 6702}]
-          readinessProbe: {httpGet: {path: /ready, port: metrics}, periodSeconds: 5, timeoutSeconds: 5}
+          {{- with $values.metricsPort }}
+          ports: [{name: metrics, containerPort: {{ . }}}]
+          {{- end }}
+          # Runs in the pod, because the port of /ready also serves the metrics.
+          readinessProbe:
+            exec: {command: [curl, -fsS, -m, "4", --noproxy, "*", "http://127.0.0.1:{{ $httpPort }}/ready"]}
+            periodSeconds: 5
+            timeoutSeconds: 5
           resources: {{ toJson $values.resources }}
           volumeMounts:
             - {name: data, mountPath: /data}

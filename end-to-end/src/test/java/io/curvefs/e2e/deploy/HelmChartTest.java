@@ -8,11 +8,15 @@ import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.MemcachedLauncher;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.localcluster.LocalClusterArguments;
+import io.curvefs.runtime.metrics.MetricsEndpoint;
+import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.testing.FreePorts;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -247,11 +251,37 @@ class HelmChartTest {
     String first = "curvefs-metaserver-1.curvefs-metaserver.curvefs.svc:6700,";
     assertThat(template("--set", WITH_METASERVERS + "fileSystem.keysSecret=keys").ok().out())
         .contains("--peers=1=" + first, "--meta=" + first, "CURVEFS_META, value: \"" + first)
-        .contains("minAvailable: 2", "path: /ready", "topologyKey: \"kubernetes.io/hostname\"")
+        .contains("minAvailable: 2", "6702/ready", "topologyKey: \"kubernetes.io/hostname\"")
         .contains("resourceNames: [\"curvefs-admin-tokens\",\"curvefs-token\"]")
         .contains("--bucket=b", "{name: \"keys\", key: secret-key}", "fileSystem: \"train\"");
     assertThat(template("--set", WITH_METASERVERS + "metaserver.antiAffinityKey=").ok().out())
         .doesNotContain("requiredDuringScheduling", "access-key");
+  }
+
+  @Test
+  void no_pod_opens_its_metrics_unless_a_value_says_so() {
+    String closed = template("--set", WITH_METASERVERS).ok().out();
+    assertThat(lines(closed, "- --metrics")).containsExactly("- --metrics=127.0.0.1:6702");
+    assertThat(closed).doesNotContain("name: metrics", "http-endpoint");
+    assertThat(template("--set", WITH_METASERVERS + "metaserver.metricsPort=9567").ok().out())
+        .contains("--metrics=0.0.0.0:9567", "http://127.0.0.1:9567/ready")
+        .contains("{name: metrics, port: 9567}", "{name: metrics, containerPort: 9567}");
+  }
+
+  @Test
+  void the_probe_of_a_metaserver_succeeds_only_when_it_is_ready() throws IOException {
+    try (MetricsEndpoint endpoint =
+        MetricsEndpoint.start(new HostPort("127.0.0.1", 0), () -> "", "--metrics")) {
+      String values = WITH_METASERVERS + "metaserver.metricsPort=" + endpoint.address().port();
+      String line = lines(template("--set", values).ok().out(), "exec: {command: [curl").get(0);
+      Object[] probe = line.replaceAll(".*\\[|]}|\"", "").split(", ", -1);
+      AtomicReference<Optional<String>> problem = new AtomicReference<>(Optional.of("behind"));
+      endpoint.serveReadiness(problem::get);
+
+      assertThat(Shell.run(probe).exit()).isNotZero();
+      problem.set(Optional.empty());
+      Shell.run(probe).ok();
+    }
   }
 
   @Test
