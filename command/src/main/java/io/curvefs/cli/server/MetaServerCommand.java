@@ -94,18 +94,18 @@ public final class MetaServerCommand implements Callable<Integer> {
       fallbackValue = "true",
       paramLabel = "true|false",
       description =
-          "Create the cluster without authentication or TLS; 'curvefs cluster enable-auth'"
-              + " enables both later. Applies only to the first start."
-              + " Default: false")
+          "Form or join a cluster without authentication or TLS; 'curvefs cluster enable-auth'"
+              + " enables both later. Each server of such a cluster needs it whenever it starts"
+              + " with an empty --data-dir. Default: false")
   private boolean open;
 
   @Option(
       names = "--token-file",
       paramLabel = "FILE",
       description =
-          "File that receives an admin token for this host. If it already holds one, the"
-              + " server uses it to join a cluster that requires authentication. Default: a file"
-              + " in ~/.config/curvefs/tokens.d")
+          "File with this host's admin token. The first server of --peers creates the token; every"
+              + " other server needs one there to fetch the cluster key. Default: a file in"
+              + " ~/.config/curvefs/tokens.d")
   private @Nullable Path tokenFile;
 
   @Option(

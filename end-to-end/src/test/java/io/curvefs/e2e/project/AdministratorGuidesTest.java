@@ -136,7 +136,7 @@ class AdministratorGuidesTest {
         .before("--backup-interval off", start + "; " + findTheFile);
   }
 
-  /** A stand-in for systemctl starts the services from the configuration files of the page. */
+  /** Stand-ins for systemctl and ssh start the services from the files that the page writes. */
   private static GuideRun recipe() {
     return new GuideRun()
         .setUp("operating/store")
@@ -151,7 +151,9 @@ class AdministratorGuidesTest {
     return run.page(PAGES + "install.md")
         .runElsewhere(block("install.md", "apt-get"), TRIAL, "apt-get install -y ./curvefs_")
         .runElsewhere(
-            block("install.md", "systemctl"), TRIAL, "systemctl enable curvefs-metaserver");
+            block("install.md", "systemctl"), TRIAL, "systemctl enable curvefs-metaserver")
+        .runElsewhere(
+            block("install.md", "ssh root@"), TRIAL, "cat /etc/curvefs/tokens.d/metaserver |");
   }
 
   /** No block of this page runs on one host. */

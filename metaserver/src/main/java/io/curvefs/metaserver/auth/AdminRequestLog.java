@@ -103,7 +103,7 @@ final class AdminRequestLog {
     if (request instanceof BackupRequest backup) {
       return backup.hasHold() && !isFromServer ? "backup" : null;
     }
-    if (request instanceof KeyRequest key && key.getInitialServer() == 0) {
+    if (request instanceof KeyRequest key) {
       if (key.hasRotate()) {
         return "rotate_key step=" + lowerCase(key.getRotate().getKindCase());
       }

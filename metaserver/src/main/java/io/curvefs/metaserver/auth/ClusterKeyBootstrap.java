@@ -12,6 +12,7 @@ import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.KeyReply;
 import io.curvefs.proto.KeyRequest;
 import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.auth.TokenSource.Keyring;
 import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.ConnectionAcceptor;
 import io.curvefs.runtime.rpc.Deadline;
@@ -25,27 +26,32 @@ import io.curvefs.runtime.rpc.RpcTransport;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.io.InterruptedIOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
+import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.atomic.AtomicReference;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Determines whether a server that belongs to no cluster yet needs a cluster key, and obtains it.
- * The server with the lowest ID in {@code --peers} generates the key, and the others fetch it from
- * there. A server that joins later or has a new disk fetches it from any server with an admin
- * token.
+ * Obtains the cluster key for a server that belongs to no cluster yet. The server with the lowest
+ * ID in {@code --peers} generates the key, and every other server fetches it with an admin token.
  *
- * <p>Founding servers without a token trust the addresses in {@code --peers} once.
+ * <p>Any user of a host can listen at a peer's address. A key is therefore accepted only from a
+ * server that a token identifies, and only {@code --no-auth} lets this server start without one.
  *
- * @param waiting called once if this server is listening but has to wait for another
+ * @param waiting called once if this server is listening but has to wait for another, or for a
+ *     token
  */
 public record ClusterKeyBootstrap(
     MetaServerConfig config,
@@ -71,15 +77,16 @@ public record ClusterKeyBootstrap(
    * @throws IOException with a one-line description of the problem and the fix
    */
   public void obtainKey() throws IOException {
-    if (tryObtainKey()) {
+    Optional<String> obstacle = tryObtainKey();
+    if (obstacle.isEmpty()) {
       return;
     }
-    if (config.join().isEmpty()) {
-      awaitFirst();
+    if (isFounder()) {
+      awaitKey(obstacle.get());
       return;
     }
     Deadline deadline = Deadline.in(scheduler, ClusterJoiner.JOIN_TIMEOUT);
-    while (!retryAfterPause()) {
+    while (retryAfterPause().isPresent()) {
       if (deadline.hasPassed()) {
         throw ClusterJoiner.noServerRespondsError(config.join());
       }
@@ -89,34 +96,30 @@ public record ClusterKeyBootstrap(
   /**
    * Waits without a timeout, because a cluster cannot form without all of {@code --peers} anyway.
    */
-  private void awaitFirst() throws IOException {
-    String why =
-        ("metaserver %s is waiting for metaserver %s at %s, which generates the key of a"
-                + " new cluster: start it")
-            .formatted(config.id(), first(), config.peers().get(first()));
+  private void awaitKey(String firstObstacle) throws IOException {
+    AtomicReference<String> why = new AtomicReference<>(firstObstacle);
     RpcListener placeholderServer =
         network.listen(
             config.listen(),
             1,
             ConnectionAcceptor.unauthenticated(
-                (method, request, deadline) -> RpcErrors.failedWith(ErrorCode.BUSY, why)),
+                (method, request, deadline) -> RpcErrors.failedWith(ErrorCode.BUSY, why.get())),
             new ReplyBacklog(1),
             () -> {});
     try (placeholderServer) {
       waiting.run();
       Deadline reminder = Deadline.in(scheduler, Duration.ZERO);
-      while (!retryAfterPause()) {
-        if (reminder.hasPassed()) {
-          log.warn(
-              "{}. If the cluster is not new, pass this server an admin token with --token-file",
-              why);
+      for (Optional<String> now = retryAfterPause(); now.isPresent(); now = retryAfterPause()) {
+        String before = why.getAndSet(now.get());
+        if (!now.get().equals(before) || reminder.hasPassed()) {
+          log.warn("{}", now.get());
           reminder = Deadline.in(scheduler, REMINDER_INTERVAL);
         }
       }
     }
   }
 
-  private boolean retryAfterPause() throws IOException {
+  private Optional<String> retryAfterPause() throws IOException {
     scheduler.pause(PAUSE);
     if (Thread.interrupted()) {
       throw new InterruptedIOException("interrupted while waiting for other metaservers");
@@ -124,29 +127,60 @@ public record ClusterKeyBootstrap(
     return tryObtainKey();
   }
 
+  private boolean isFounder() {
+    return config.join().isEmpty();
+  }
+
   private ServerId first() {
     return Collections.min(config.peers().keySet(), Comparator.comparing(ServerId::value));
   }
 
-  private boolean tryObtainKey() throws IOException {
+  /** Returns what the server has to wait for, or nothing if it may start. */
+  private Optional<String> tryObtainKey() throws IOException {
     Map<HostPort, PeerAuthMode> others = probePeers();
+    List<HostPort> closed = withMode(others, PeerAuthMode.CLOSED);
+    List<HostPort> open = withMode(others, PeerAuthMode.OPEN);
+    // A key from an earlier start may be the right one.
     boolean hasKey = keys.authStage() != AuthStage.AUTH_STAGE_DISABLED;
-    if (others.containsValue(PeerAuthMode.CLOSED)) {
-      others.values().removeIf(seen -> seen != PeerAuthMode.CLOSED);
-      return fetch(others.keySet(), hasKey) || hasKey;
+    if (!closed.isEmpty()) {
+      return fetchFromAny(closed, hasKey);
     }
-    if (others.containsValue(PeerAuthMode.OPEN)
-        || (config.access().open() && config.join().isEmpty())) {
-      if (hasKey) { // this server started before the others, which have authentication disabled
+    if (config.access().open() && (isFounder() || !open.isEmpty())) {
+      if (hasKey) {
         keys.store(AuthState.getDefaultInstance());
       }
-      return true;
+      return Optional.empty();
     }
-    if (!hasKey && config.join().isEmpty() && first().equals(config.id())) {
+    if (!open.isEmpty()) {
+      return refuseOpenPeer(open.get(0));
+    }
+    if (hasKey) {
+      return Optional.empty();
+    }
+    if (isFounder() && first().equals(config.id())) {
       keys.generateKey();
-      return true;
+      return Optional.empty();
     }
-    return hasKey;
+    return Optional.of(
+        ("metaserver %s is waiting for metaserver %s at %s, which generates the key of a"
+                + " new cluster: start it")
+            .formatted(config.id(), first(), config.peers().get(first())));
+  }
+
+  private static List<HostPort> withMode(Map<HostPort, PeerAuthMode> servers, PeerAuthMode mode) {
+    return servers.keySet().stream().filter(server -> servers.get(server) == mode).toList();
+  }
+
+  private Optional<String> refuseOpenPeer(HostPort peer) throws IOException {
+    String why =
+        ("metaserver %s refuses the server at %s, which runs without authentication: stop that"
+                + " server, or if the cluster is meant to have none, start this one with --no-auth"
+                + " ('no-auth = true' in its configuration)")
+            .formatted(config.id(), peer);
+    if (!isFounder()) {
+      throw new IOException(why);
+    }
+    return Optional.of(why);
   }
 
   private Map<HostPort, PeerAuthMode> probePeers() {
@@ -177,54 +211,80 @@ public record ClusterKeyBootstrap(
     return seen;
   }
 
-  /**
-   * Fetches the key from a server that requires authentication.
-   *
-   * @param hasKey whether a key from an earlier start is stored, which may be the right one
-   */
-  private boolean fetch(Set<HostPort> closed, boolean hasKey) throws IOException {
-    HostPort keyGenerator = config.peers().get(first());
-    if (keyGenerator != null && closed.contains(keyGenerator)) {
-      try {
-        fetch(
-            keyGenerator,
-            ClientCredentials.anonymous(),
-            KeyRequest.newBuilder().setInitialServer(config.id().value()));
-        return true;
-      } catch (ErrorCodeException e) {
-        if (!RpcErrors.isAuthFailure(e)) {
-          return false;
-        }
-      }
-    }
+  /** Fetches the key from servers that require authentication. Returns as {@link #tryObtainKey}. */
+  private Optional<String> fetchFromAny(List<HostPort> closed, boolean hasKey) throws IOException {
+    Map<HostPort, ErrorCodeException> failures = new LinkedHashMap<>();
     for (HostPort server : closed) {
       try {
-        fetch(
-            server,
-            ClientCredentials.of(TokenSource.of(config.access().tokenFile()), ""),
-            KeyRequest.newBuilder());
-        return true;
+        fetch(server);
+        return Optional.empty();
       } catch (ErrorCodeException e) {
-        boolean isFinal = RpcErrors.isAuthFailure(e) || e.errorCode() == ErrorCode.NOT_GRANTED;
-        if (isFinal && !hasKey && (first().equals(config.id()) || closed.contains(keyGenerator))) {
-          throw new IOException(
-              "this metaserver needs an admin token to authenticate with its cluster"
-                  + " (--token-file): "
-                  + e.getMessage(),
-              e);
-        }
+        log.debug("cannot fetch the cluster key from {}: {}", server, e.getMessage());
+        failures.put(server, e);
       }
     }
-    return false;
+    if (hasKey) {
+      return Optional.empty();
+    }
+    for (Map.Entry<HostPort, ErrorCodeException> failure : failures.entrySet()) {
+      ErrorCodeException e = failure.getValue();
+      if (RpcErrors.isAuthFailure(e) || e.errorCode() == ErrorCode.NOT_GRANTED) {
+        if (isFounder()) {
+          return Optional.of(tokenCopyStep(failure.getKey()));
+        }
+        throw new IOException(
+            ("this metaserver needs an admin token in --token-file; 'curvefs cluster token create"
+                    + " --admin' on a running one prints it (%s)")
+                .formatted(e.getMessage()),
+            e);
+      }
+    }
+    return Optional.of(
+        "metaserver %s is waiting for the cluster key: %s"
+            .formatted(config.id(), failures.values().iterator().next().getMessage()));
   }
 
-  private void fetch(HostPort server, ClientCredentials passport, KeyRequest.Builder request)
-      throws IOException {
-    try (RpcTransport rpc = network.connect(1, passport)) {
+  /**
+   * Describes how to copy the token of another founder, assuming that both are configured alike. No
+   * token can be created before the cluster has formed.
+   */
+  private String tokenCopyStep(HostPort holder) {
+    ServerId holderId =
+        config.peers().entrySet().stream()
+            .filter(peer -> peer.getValue().equals(holder))
+            .findFirst()
+            .orElseThrow()
+            .getKey();
+    Path named = config.access().tokenFile();
+    Keyring keyring = Keyring.ofThisUser();
+    return ("metaserver %s needs an admin token of metaserver %s, and is waiting for it in %s."
+            + " To copy that server's token file, run this as root on %s:"
+            + " cat %s | ssh root@%s install -D -o %s -m 600 /dev/stdin %s")
+        .formatted(
+            config.id(),
+            holderId,
+            TokenSource.of(named).location(),
+            holder.host(),
+            named != null
+                ? named.toAbsolutePath()
+                : keyring.fileFor(ClusterKeyStore.ownTokenName("*", holderId)),
+            Objects.requireNonNull(config.peers().get(config.id())).host(),
+            System.getProperty("user.name"),
+            named != null ? named.toAbsolutePath() : keyring.fileFor("metaserver"));
+  }
+
+  private void fetch(HostPort server) throws IOException {
+    ClientCredentials credentials =
+        ClientCredentials.of(TokenSource.of(config.access().tokenFile()), "");
+    try (RpcTransport rpc = network.connect(1, credentials)) {
+      KeyRequest request = KeyRequest.getDefaultInstance();
       AuthState theirs =
           scheduler
-              .join(rpc.call(server, RpcMethod.KEY, request.build(), KeyReply.class, KEY_TIMEOUT))
+              .join(rpc.call(server, RpcMethod.KEY, request, KeyReply.class, KEY_TIMEOUT))
               .getState();
+      if (!credentials.isBoundToCluster()) { // without a token, anyone may have responded
+        throw RequestAuthorizer.authenticationRequired();
+      }
       if (!theirs.getKey().equals(keys.forOthers().getKey())) {
         keys.store(theirs);
       }

@@ -81,7 +81,7 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
 
   /** Returns the key state in the form that another server should store. */
   AuthState forOthers() {
-    return stored.toBuilder().clearAwaited().clearStaged().build();
+    return stored.toBuilder().clearStaged().build();
   }
 
   /**
@@ -166,15 +166,7 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
 
   /** Generates the key of a new cluster, which the other servers of {@code --peers} then fetch. */
   void generateKey() throws IOException {
-    List<Integer> others =
-        config.peers().keySet().stream()
-            .filter(id -> !id.equals(config.id()))
-            .map(ServerId::value)
-            .toList();
-    store(
-        enforcedKey(ClusterKey.generate(random).material()).toBuilder()
-            .addAllAwaited(others)
-            .build());
+    store(enforcedKey(ClusterKey.generate(random).material()));
   }
 
   public static AuthState enforcedKey(KeyMaterial key) {
@@ -257,7 +249,7 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
     Path file =
         named != null
             ? named
-            : Keyring.ofThisUser().fileFor("cluster-" + key + "-metaserver-" + config.id());
+            : Keyring.ofThisUser().fileFor(ownTokenName(key.toString(), config.id()));
     for (Path place : List.of(file, config.dataDirectory().resolve("admin.token"))) {
       try {
         Grant grant = saveOwnToken(key, place);
@@ -271,6 +263,11 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
       }
     }
     return null;
+  }
+
+  /** Returns the name of a server's token file among the host's default ones. */
+  static String ownTokenName(String key, ServerId server) {
+    return "cluster-" + key + "-metaserver-" + server;
   }
 
   private Grant saveOwnToken(ClusterKey key, Path file) throws IOException {
@@ -358,18 +355,5 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
       store(stored.toBuilder().addAllRevoked(newIds).build());
       newIds.forEach(id -> log.info("token {} is revoked", AccessToken.idText(id)));
     }
-  }
-
-  boolean awaits(int server) {
-    return stored.getAwaitedList().contains(server);
-  }
-
-  /**
-   * Records that a server has proved that it has the key, so the key is no longer given to callers
-   * that claim its ID.
-   */
-  synchronized void confirmKeyReceived(int server) throws IOException {
-    List<Integer> others = stored.getAwaitedList().stream().filter(id -> id != server).toList();
-    store(stored.toBuilder().clearAwaited().addAllAwaited(others).build());
   }
 }

@@ -46,7 +46,6 @@ final class KeyRotationSteps {
     return stored.toBuilder()
         .setKey(key.withoutPrevious())
         .setStaged(new ClusterKey(next).withoutPrevious())
-        .clearAwaited()
         .build();
   }
 

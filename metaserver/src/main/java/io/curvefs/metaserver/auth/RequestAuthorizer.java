@@ -4,7 +4,6 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.auth.AcceptedKeys.Standing;
 import io.curvefs.metaserver.auth.AcceptedKeys.VerifiedGrant;
 import io.curvefs.metaserver.membership.HeartbeatSender;
@@ -24,40 +23,31 @@ import io.curvefs.proto.Target;
 import io.curvefs.runtime.auth.GrantChecks;
 import io.curvefs.runtime.rpc.ConnectionAcceptor;
 import io.curvefs.runtime.rpc.Deadline;
-import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcHandler;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.time.HostClock;
-import java.io.IOException;
 import java.net.InetAddress;
-import java.util.Map;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
-import java.util.stream.Stream;
 import javax.net.ssl.SSLEngine;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Authorizes each request by its connection's token, before parsing it where possible. The
  * coordinator authorizes its own requests against its tables. Thread-safe.
  *
- * @param peers the servers of {@code --peers}
  * @param heartbeats looks up the file system of a session
- * @param blockingExecutor the executor for work that blocks on disk I/O or DNS
+ * @param blockingExecutor the executor for work that blocks on disk I/O
  */
 public record RequestAuthorizer(
     ClusterKeyStore keys,
-    Map<ServerId, HostPort> peers,
     HeartbeatSender heartbeats,
     HostClock clock,
     Executor blockingExecutor,
     RpcHandler delegate)
     implements ConnectionAcceptor {
-  private static final Logger log = LoggerFactory.getLogger(RequestAuthorizer.class);
 
   @Override
   public SSLEngine tls() {
@@ -116,7 +106,6 @@ public record RequestAuthorizer(
   }
 
   private final class ConnectionAuthorizer implements ConnectionHandler {
-    private final InetAddress from;
     private final boolean hasTls;
     private final AdminRequestLog adminRequests = new AdminRequestLog(clock::nanoTime);
 
@@ -130,7 +119,6 @@ public record RequestAuthorizer(
     private volatile int session;
 
     ConnectionAuthorizer(InetAddress from, boolean hasTls) {
-      this.from = from;
       this.hasTls = hasTls;
       this.caller = CallerIdentity.newBuilder().setAddress(from.getHostAddress()).build();
     }
@@ -257,54 +245,16 @@ public record RequestAuthorizer(
       signer = verified.signer();
       caller = caller.toBuilder().setGrant(grant).build();
       session = 0;
-      if (!keys.awaits(grant.getServer())) {
-        return CompletableFuture.completedFuture(AuthenticateReply.getDefaultInstance());
-      }
-      return runBlocking(
-          () -> {
-            keys.confirmKeyReceived(grant.getServer());
-            return AuthenticateReply.getDefaultInstance();
-          });
+      return CompletableFuture.completedFuture(AuthenticateReply.getDefaultInstance());
     }
 
     private CompletableFuture<KeyReply> key(KeyRequest request) throws ErrorCodeException {
-      if (request.getInitialServer() != 0) {
-        return runBlocking(() -> keyForInitialServer(request.getInitialServer()));
-      }
       requireAuthenticated();
       requireAdmin();
       Grant grant = caller.getGrant();
       ByteString signedBy = signer;
       return runBlocking(
           () -> KeyReply.newBuilder().setState(keys.handle(request, grant, signedBy)).build());
-    }
-
-    /**
-     * Sends the cluster key to an initial server. It is verified only by its address, which is all
-     * that the initial servers know about each other.
-     */
-    private KeyReply keyForInitialServer(int server) throws IOException {
-      HostPort named = keys.awaits(server) ? peers.get(new ServerId(server)) : null;
-      if (named == null) {
-        throw authenticationRequired();
-      }
-      if (Stream.of(InetAddress.getAllByName(named.host())).noneMatch(this::isFrom)) {
-        log.warn(
-            "{} requested the cluster key as metaserver {}, but --peers lists that server at"
-                + " {}: it needs a token",
-            from.getHostAddress(),
-            server,
-            named);
-        throw authenticationRequired();
-      }
-      log.info("sending the cluster key to metaserver {} at {}", server, from.getHostAddress());
-      return KeyReply.newBuilder().setState(keys.forOthers()).build();
-    }
-
-    private boolean isFrom(InetAddress address) {
-      return address.equals(from)
-          || (from.isLoopbackAddress()
-              && (address.isLoopbackAddress() || address.isAnyLocalAddress()));
     }
 
     private <T> CompletableFuture<T> runBlocking(Callable<T> work) {

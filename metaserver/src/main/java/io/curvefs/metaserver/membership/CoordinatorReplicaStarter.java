@@ -72,9 +72,9 @@ public final class CoordinatorReplicaStarter {
     }
     if (!handshake.isFormed()) {
       logWait(
-          ("no response from %s. Start all servers of --peers. If they are running and reachable,"
-                  + " restart this one with an admin token in --token-file, so that it fetches"
-                  + " their cluster key")
+          ("no response from %s. Start all servers of --peers, and read their logs: in a new"
+                  + " cluster, they wait for a copy of the first server's token. If they already"
+                  + " have a cluster, restart this one with their admin token in --token-file")
               .formatted(handshake.unresponsive()));
       return false;
     }

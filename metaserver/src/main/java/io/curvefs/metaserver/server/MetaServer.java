@@ -119,8 +119,8 @@ public final class MetaServer implements AutoCloseable {
    * Starts a metaserver. It serves requests when this returns, and its groups elect their leaders
    * shortly after.
    *
-   * @param waiting called if the server is listening but must wait for another server before this
-   *     returns
+   * @param waiting called if the server is listening but must wait for another server or a token
+   *     before this returns
    * @param fatal receives a one-line message for the operator if the server later finds that it
    *     must stop
    * @throws IOException with a one-line description of the problem and the fix
@@ -464,8 +464,7 @@ public final class MetaServer implements AutoCloseable {
                 .listen(
                     config.listen(),
                     RPC_THREADS,
-                    new RequestAuthorizer(
-                        keys, config.peers(), heartbeats, scheduler, control, dispatcher),
+                    new RequestAuthorizer(keys, heartbeats, scheduler, control, dispatcher),
                     replies,
                     metrics::recordOverload));
     listener.reportProgressTo(coordinator::recordProgress);

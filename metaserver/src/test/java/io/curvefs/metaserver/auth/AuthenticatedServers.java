@@ -25,7 +25,9 @@ import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.rpc.testing.FreePorts;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -76,11 +78,22 @@ final class AuthenticatedServers implements AutoCloseable {
     return directory.resolve("token-" + id);
   }
 
+  /** Takes the step that an admin takes for the other founders of a cluster. */
+  void copyToken(int from, int... to) throws IOException {
+    for (int id : to) {
+      Files.copy(tokenFile(from), tokenFile(id), StandardCopyOption.REPLACE_EXISTING);
+    }
+  }
+
   void start(int id) throws IOException {
     start(id, false, () -> {});
   }
 
   void start(int id, boolean open, Runnable waiting) throws IOException {
+    start(id, new ClusterKeyConfig(open, tokenFile(id)), waiting);
+  }
+
+  void start(int id, ClusterKeyConfig access, Runnable waiting) throws IOException {
     ServerId server = new ServerId(id);
     boolean isFirst = peers.containsKey(server);
     MetaServerConfig config =
@@ -95,7 +108,7 @@ final class AuthenticatedServers implements AutoCloseable {
             8 << 20,
             8 << 20,
             new RaftSettings(800, 3600, 0, 5_000),
-            new ClusterKeyConfig(open, tokenFile(id)),
+            access,
             LeasePeriods.DEFAULT);
     running.put(id, MetaServer.start(config, new SimpleMeterRegistry(), waiting, why -> {}));
   }

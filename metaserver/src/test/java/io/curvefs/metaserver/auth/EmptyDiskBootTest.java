@@ -161,7 +161,11 @@ class EmptyDiskBootTest {
   private void formCluster(boolean withoutAuthentication) throws Exception {
     open = withoutAuthentication;
     servers = new AuthenticatedServers(directory, 3);
-    start(1, 2, 3);
+    start(1);
+    if (!open) {
+      servers.copyToken(1, 2, 3);
+    }
+    start(2, 3);
     client = open ? servers.client(ClientCredentials.none()) : servers.admin(3);
     awaitDataGroup(1, 2, 3);
     cluster = hello(3).getClusterUuid();

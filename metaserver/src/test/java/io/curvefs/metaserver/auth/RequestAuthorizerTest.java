@@ -171,9 +171,6 @@ class RequestAuthorizerTest {
                 .build()));
     requests.add(
         new Request(
-            "KEY as founder", RpcMethod.KEY, KeyRequest.newBuilder().setInitialServer(1).build()));
-    requests.add(
-        new Request(
             "KEY put",
             RpcMethod.KEY,
             KeyRequest.newBuilder().setPut(AuthState.getDefaultInstance()).build()));

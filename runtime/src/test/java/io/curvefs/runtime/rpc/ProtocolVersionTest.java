@@ -61,7 +61,7 @@ class ProtocolVersionTest {
           READ       | scan_chunks { inode: 2 }                          | scan_chunks { garbage: true }
           READ       | get_shared { except_inode: 2 }                    | get_shared {}
           BACKUP     | hold { purpose: AUTOMATIC }                       | hold {}
-          KEY        | initial_server: 2                                 | put {}
+          KEY        | ''                                                | put {}
           """)
   void without_a_number_only_requests_that_show_the_previous_release_or_are_harmless_pass(
       RpcMethod method, String admitted, String refused) throws IOException {
