@@ -1,8 +1,8 @@
-// The least work that serves signed values from memcached through FUSE: an estimate of this machine's limit, for
-// 'bench/run shared-cache --limit'. The thread of a read request fetches its parts, computes their AES-256-GCM tags and
-// replies from the receive buffer. There is no cache, read-ahead or metadata, and the tags are not compared.
+// The least work that serves encrypted values from memcached through FUSE: an estimate of this machine's limit, for
+// 'bench/run shared-cache --limit'. The thread of a read request fetches its parts, decrypts them with AES-256-GCM and
+// replies from the receive buffer. There is no cache, read-ahead or metadata. The key is a dummy, so no tag is compared.
 //
-//   memcached-fuse DIRECTORY FILES signed|unsigned PORT KEYS [PORT KEYS...]
+//   memcached-fuse DIRECTORY FILES encrypted|plain PORT KEYS [PORT KEYS...]
 //
 // The servers are on 127.0.0.1. The parts that the KEYS files name are divided among the files 0 to FILES - 1.
 #define _GNU_SOURCE
@@ -19,11 +19,11 @@
 #include <unistd.h>
 
 // A request has up to 1 MiB, so it overlaps at most three parts.
-enum { PART = 512 << 10, REQUEST_PARTS = 3, STEP = 16 << 10, PARTS_MAX = 1 << 20, SERVERS_MAX = 64 };
+enum { PART = 512 << 10, REQUEST_PARTS = 3, PARTS_MAX = 1 << 20, SERVERS_MAX = 64 };
 enum { FIRST_FILE = FUSE_ROOT_ID + 1, TIMEOUT_SECONDS = 3600 };
 
 static struct { char *key; int server; } parts[PARTS_MAX];
-static int ports[SERVERS_MAX], files, is_signed;
+static int ports[SERVERS_MAX], files, is_encrypted;
 static long file_parts;
 
 static int connection(int server) {
@@ -59,13 +59,11 @@ static char *take_content(char **next) {
   return *next - 2 - PART;
 }
 
-static void compute_tag(const char *content) {
-  unsigned char zeros[32] = {0}, discarded[STEP];
+static void decrypt(char *content) {
+  unsigned char zeros[32] = {0}, *bytes = (unsigned char *)content;
   EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
-  int count, ok = cipher && EVP_EncryptInit(cipher, EVP_aes_256_gcm(), zeros, zeros);
-  for (int at = 0; ok && at < PART; at += STEP)
-    ok = EVP_EncryptUpdate(cipher, discarded, &count, (const unsigned char *)content + at, STEP);
-  if (!ok || !EVP_EncryptFinal_ex(cipher, discarded, &count)) errx(1, "OpenSSL failed to compute a tag");
+  int count, ok = cipher && EVP_DecryptInit(cipher, EVP_aes_256_gcm(), zeros, zeros);
+  if (!ok || !EVP_DecryptUpdate(cipher, bytes, &count, bytes, PART)) errx(1, "OpenSSL failed to decrypt");
   EVP_CIPHER_CTX_free(cipher);
 }
 
@@ -77,7 +75,7 @@ static void on_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t at, struc
   for (off_t end = MIN(at + (off_t)size, file_parts * PART); at < end; at += reply[n++].iov_len) {
     if (next == received) received = fetch(first + at / PART, first + (end - 1) / PART, next, buffer + sizeof buffer);
     char *content = take_content(&next);
-    if (is_signed) compute_tag(content);
+    if (is_encrypted) decrypt(content);
     reply[n] = (struct iovec){content + at % PART, MIN(end - at, PART - at % PART)};
   }
   fuse_reply_iov(req, reply, n);
@@ -110,8 +108,8 @@ static void on_init(void *unused, struct fuse_conn_info *kernel) {
 int main(int argc, char **argv) {
   int servers = (argc - 4) / 2;
   if (servers < 1 || servers > SERVERS_MAX || argc % 2 || (files = atoi(argv[2])) < 1)
-    errx(2, "usage: memcached-fuse DIRECTORY FILES signed|unsigned PORT KEYS [PORT KEYS...]");
-  is_signed = !strcmp(argv[3], "signed");
+    errx(2, "usage: memcached-fuse DIRECTORY FILES encrypted|plain PORT KEYS [PORT KEYS...]");
+  is_encrypted = !strcmp(argv[3], "encrypted");
   long count = 0;
   for (int server = 0; server < servers; server++) {
     ports[server] = atoi(argv[4 + 2 * server]);

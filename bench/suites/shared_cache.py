@@ -61,8 +61,8 @@ def mount_limit(bench: Fixture, name: str, servers: list[object]) -> Directory:
     """Mounts memcached-fuse.c."""
     program, root = tool("memcached-fuse.c", "-lfuse3", "-lcrypto"), bench.host.directory("limit")
     bench.host.callback(detach, root)
-    signing = "unsigned" if bench.options.no_auth else "signed"
-    bench.host.start("memcached-fuse", program, root, FILES, signing, *servers).wait_until(root.is_mount)
+    values = "plain" if bench.options.no_auth else "encrypted"
+    bench.host.start("memcached-fuse", program, root, FILES, values, *servers).wait_until(root.is_mount)
     Path(f"/sys/class/bdi/0:{os.minor(root.stat().st_dev)}/read_ahead_kb").write_text("1024")
     return Directory(name, bench.host, root)
 

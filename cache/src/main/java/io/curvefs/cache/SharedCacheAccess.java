@@ -13,7 +13,10 @@ import org.jspecify.annotations.Nullable;
  * call may be repeated and ends within a bounded time. Any value may be evicted at any moment.
  */
 public interface SharedCacheAccess {
-  /** Identifies the servers: the same on all hosts that use them, and 0 if there are none. */
+  /**
+   * Identifies the servers and the key: the same on all hosts that can read each other's blocks,
+   * and 0 if there are no servers.
+   */
   long clusterId();
 
   /** Returns what the servers in service can hold. Sends no request. */

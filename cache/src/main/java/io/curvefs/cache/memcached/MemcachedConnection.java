@@ -266,7 +266,7 @@ final class MemcachedConnection implements AutoCloseable {
    */
   long probeWithPart(UUID namespace) throws IOException {
     // the returned data is not verified
-    MemcachedPartFormat format = MemcachedPartFormat.unsigned(namespace);
+    MemcachedPartFormat format = MemcachedPartFormat.plain(namespace);
     int any = ThreadLocalRandom.current().nextInt(Integer.MAX_VALUE); // other mounts probe too
     SliceBlockId id = new SliceBlockId(0, any, MemcachedPartLayout.BYTES);
     List<ByteBuffer> content = List.of(ByteBuffer.allocate(MemcachedPartLayout.BYTES));

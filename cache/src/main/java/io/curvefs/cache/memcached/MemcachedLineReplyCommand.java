@@ -38,10 +38,7 @@ final class MemcachedLineReplyCommand extends Command {
     int bytes = format.valueBytes(id, part);
     byte[] line = ascii("set " + key + " 0 0 " + bytes + "\r\n");
     ByteBuffer request = ByteBuffer.allocate(line.length + bytes + 2).put(line);
-    format.putHeader(request, id, part, content);
-    for (ByteBuffer piece : content) {
-      request.put(piece.duplicate());
-    }
+    format.encode(request, id, part, content);
     request.put((byte) '\r').put((byte) '\n').flip();
     return new MemcachedLineReplyCommand(key, CommandType.SET, request, answered, onBytes);
   }

@@ -11,12 +11,12 @@ import java.util.stream.IntStream;
  *
  * <pre>
  * magic                   8 bytes "CurvePrt"
- * version                 int, 1 or 2
+ * version                 int, 1 or 3
  * namespace               2 longs, the UUID of the file system, XOR the block's history and data version
  * slice, index, length    long, int, int: the block
  * part, bytes             int, int: the part number, and the content length after the header
- * integrity tag           over all of the above and the content; 1: {@link CrcIntegrityTag}, 2: {@link MacIntegrityTag}
- * content
+ * tag                     over all of the above and the content
+ * content                 in its stored form; 1: {@link CrcPartCodec}, 3: {@link EncryptingPartCodec}
  * </pre>
  *
  * The header identifies the part, so a value under the wrong key is detected like a flipped bit.
@@ -28,14 +28,13 @@ final class MemcachedPartFormat {
 
   private final int version;
   private final UUID namespace;
-  private final PartIntegrityTag integrityTag;
+  private final PartCodec codec;
   private final String keyPrefix;
 
-  private MemcachedPartFormat(
-      int version, UUID namespace, PartIntegrityTag integrityTag, String ofKey) {
+  private MemcachedPartFormat(int version, UUID namespace, PartCodec codec, String ofKey) {
     this.version = version;
     this.namespace = namespace;
-    this.integrityTag = integrityTag;
+    this.codec = codec;
     this.keyPrefix =
         "cfs%d:%016x%016x:%s"
             .formatted(
@@ -45,23 +44,23 @@ final class MemcachedPartFormat {
                 ofKey);
   }
 
-  /** Returns format version 1, which detects corruption but not forgery. */
-  static MemcachedPartFormat unsigned(UUID namespace) {
-    return new MemcachedPartFormat(1, namespace, new CrcIntegrityTag(), "");
+  /** Returns format version 1, which detects corruption, but neither hides nor authenticates. */
+  static MemcachedPartFormat plain(UUID namespace) {
+    return new MemcachedPartFormat(1, namespace, new CrcPartCodec(), "");
   }
 
   /**
-   * Returns format version 2, whose values only holders of the secret key can create. Its memcached
-   * keys include the secret's fingerprint, so that mounts with another secret, or none, do not
+   * Returns format version 3, whose values only holders of the cache key can read or create. Its
+   * memcached keys include that key's fingerprint, so that mounts with another one, or none, do not
    * delete these values as damaged.
    */
-  static MemcachedPartFormat signed(UUID namespace, MacIntegrityTag integrityTag) {
-    return new MemcachedPartFormat(2, namespace, integrityTag, integrityTag.fingerprint() + ":");
+  static MemcachedPartFormat encrypted(UUID namespace, EncryptingPartCodec codec) {
+    return new MemcachedPartFormat(3, namespace, codec, codec.fingerprint() + ":");
   }
 
   /**
    * Returns the memcached key of a part: {@code cfs1:<file system, 32 hex digits>:<block>:<part>},
-   * or {@code cfs2:<file system>:<fingerprint>:<block>:<part>}. At most 250 ASCII bytes without
+   * or {@code cfs3:<file system>:<fingerprint>:<block>:<part>}. At most 250 ASCII bytes without
    * spaces, as memcached requires.
    */
   String key(SliceBlockId id, int part) {
@@ -84,9 +83,14 @@ final class MemcachedPartFormat {
     return keyPrefix.equals(other.keyPrefix);
   }
 
+  /** Returns a hash that is the same on all hosts that have the same keys. */
+  int keysHash() {
+    return keyPrefix.hashCode();
+  }
+
   /** Returns the size of the header that precedes the content. */
   int headerBytes() {
-    return IDENTITY_BYTES + integrityTag.bytes();
+    return IDENTITY_BYTES + codec.tagBytes();
   }
 
   /** Returns the size of the whole value. */
@@ -94,24 +98,24 @@ final class MemcachedPartFormat {
     return headerBytes() + MemcachedPartLayout.length(id, part);
   }
 
-  /** Appends a header for this content to {@code value}. */
-  void putHeader(ByteBuffer value, SliceBlockId id, int part, List<ByteBuffer> content) {
+  /** Appends the whole value for this content to {@code value}. The content does not change. */
+  void encode(ByteBuffer value, SliceBlockId id, int part, List<ByteBuffer> content) {
     ByteBuffer identity = identity(id, part);
-    value.put(identity.duplicate()).put(integrityTag.compute(identity, content));
+    codec.encode(identity, content, value.put(identity.duplicate()));
   }
 
   /**
-   * Returns whether header and content are valid for the part.
+   * Replaces the rest of a value with the part's content, in place.
    *
    * @param header a buffer of {@link #headerBytes} bytes
-   * @param content buffers whose remaining bytes add up to the part's length
+   * @param stored buffers whose remaining bytes add up to the part's length
+   * @return whether the value is valid for the part; if not, nobody may read the buffers
    */
-  boolean verify(SliceBlockId id, int part, ByteBuffer header, List<ByteBuffer> content) {
+  boolean decode(SliceBlockId id, int part, ByteBuffer header, List<ByteBuffer> stored) {
     ByteBuffer identity = identity(id, part);
-    byte[] found = new byte[integrityTag.bytes()];
-    header.get(IDENTITY_BYTES, found);
-    return identity.equals(header.slice(0, IDENTITY_BYTES))
-        && integrityTag.verify(found, identity, content);
+    byte[] tag = new byte[codec.tagBytes()];
+    header.get(IDENTITY_BYTES, tag);
+    return identity.equals(header.slice(0, IDENTITY_BYTES)) && codec.decode(identity, tag, stored);
   }
 
   private ByteBuffer identity(SliceBlockId id, int part) {

@@ -79,14 +79,18 @@ final class MemcachedPartReceiver {
     return present;
   }
 
-  /** Returns whether the value was fully received and passes verification. */
-  boolean isValid() {
+  /**
+   * Turns the received data into the part's content. Call it only once.
+   *
+   * @return whether the value is complete and valid; if not, nobody may read the destination
+   */
+  boolean decode() {
     boolean whole = !header.hasRemaining();
     List<ByteBuffer> taken = new ArrayList<>();
     for (ByteBuffer piece : content) {
       whole &= !piece.hasRemaining();
       taken.add(piece.duplicate().flip());
     }
-    return whole && format.verify(id, part, header, taken);
+    return whole && format.decode(id, part, header, taken);
   }
 }

@@ -35,8 +35,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * Caches blocks on memcached servers shared by all hosts of a file system. Thread-safe. A block is
  * stored in {@linkplain MemcachedPartLayout parts}, all on one server. Each part carries its
- * identity and a checksum, so a wrong, damaged or missing part is a miss; {@linkplain #signWith
- * with a key}, so is a forged one.
+ * identity and a checksum, so a wrong, damaged or missing part is a miss; {@linkplain #encryptWith
+ * with a key}, so is a forged one, and the servers see no content.
  *
  * <p>Without servers the tier is disabled and returns immediately. An unresponsive server costs
  * each waiting caller one timeout; its blocks are then read from and written to the next server on
@@ -72,7 +72,7 @@ public final class MemcachedTier implements SharedCacheAccess, AutoCloseable {
   private final MemcachedStoreWindow storeWindow;
 
   private volatile MemcachedPartFormat format;
-  private volatile long clusterId;
+  private volatile int serversHash;
 
   private final MemcachedWarmupUsage warmupUsage = new MemcachedWarmupUsage();
   private final CacheTierCounters counters = new CacheTierCounters();
@@ -91,7 +91,7 @@ public final class MemcachedTier implements SharedCacheAccess, AutoCloseable {
       MemcachedOptions options, PagePool pool, DownloadLeases.Timeouts leaseTimeouts) {
     this.options = options;
     this.namespace = options.namespace();
-    this.format = MemcachedPartFormat.unsigned(namespace);
+    this.format = MemcachedPartFormat.plain(namespace);
     this.pool = pool;
     this.storeWindow = new MemcachedStoreWindow(options.storeBytesMax(), options);
     long burstBytes =
@@ -116,8 +116,7 @@ public final class MemcachedTier implements SharedCacheAccess, AutoCloseable {
    */
   public void setServers(Collection<WeightedMemcachedAddress> wanted) {
     servers.setServers(Set.copyOf(wanted));
-    List<String> names = servers.all().stream().map(MemcachedNode::toString).sorted().toList();
-    clusterId = (long) names.size() << 32 | Integer.toUnsignedLong(names.hashCode());
+    serversHash = servers.all().stream().map(MemcachedNode::toString).sorted().toList().hashCode();
     admission.retain(servers.all());
     int threads = options.storeThreads(serverCount());
     storeQueue.setThreadsMax(threads);
@@ -136,16 +135,16 @@ public final class MemcachedTier implements SharedCacheAccess, AutoCloseable {
   }
 
   /**
-   * Signs stored values with this key from now on, and accepts only values signed with it. Other
-   * values on the servers are ignored. Signing cannot be disabled again.
+   * Encrypts stored values with this key from now on, and accepts only values encrypted with it.
+   * Other values on the servers are ignored. Encryption cannot be disabled again.
    *
-   * @param key a 32-byte secret shared by all hosts of the file system
+   * @param key a 32-byte secret of the hosts that trust each other's values
    */
-  public void signWith(byte[] key, GcmTagCalculator tag) {
-    MemcachedPartFormat signed =
-        MemcachedPartFormat.signed(namespace, new MacIntegrityTag(key, tag));
-    if (!signed.hasSameKeys(format)) {
-      format = signed;
+  public void encryptWith(byte[] key, GcmCipher cipher) {
+    MemcachedPartFormat encrypted =
+        MemcachedPartFormat.encrypted(namespace, new EncryptingPartCodec(key, cipher));
+    if (!encrypted.hasSameKeys(format)) {
+      format = encrypted;
     }
   }
 
@@ -155,7 +154,8 @@ public final class MemcachedTier implements SharedCacheAccess, AutoCloseable {
 
   @Override
   public long clusterId() {
-    return isEnabled() ? clusterId : 0;
+    long keysHash = format.keysHash() | 1; // so that the id is not 0
+    return isEnabled() ? keysHash << 32 | Integer.toUnsignedLong(serversHash) : 0;
   }
 
   @Override
@@ -325,7 +325,7 @@ public final class MemcachedTier implements SharedCacheAccess, AutoCloseable {
     List<String> damaged = new ArrayList<>();
     boolean whole = true;
     for (MemcachedPartReceiver part : parts) {
-      boolean good = part.isValid();
+      boolean good = part.decode();
       whole &= good;
       if (part.isPresent() && !good) {
         damaged.add(part.key());

@@ -22,7 +22,7 @@ import org.junit.jupiter.api.Test;
 
 /** The parser of answers, fed by hand. */
 class MemcachedGetPartsCommandTest {
-  private static final MemcachedPartFormat FORMAT = MemcachedPartFormat.unsigned(new UUID(7, 7));
+  private static final MemcachedPartFormat FORMAT = MemcachedPartFormat.plain(new UUID(7, 7));
   private static final SliceBlockId ID =
       new SliceBlockId(3, 1, 2 * MemcachedPartLayout.BYTES + 77_000);
 
@@ -48,8 +48,8 @@ class MemcachedGetPartsCommandTest {
         ByteBuffer.wrap(
             bytes, part * MemcachedPartLayout.BYTES, MemcachedPartLayout.length(ID, part));
     ByteBuffer value = ByteBuffer.allocate(FORMAT.valueBytes(ID, part));
-    FORMAT.putHeader(value, ID, part, List.of(content));
-    return value.put(content).array();
+    FORMAT.encode(value, ID, part, List.of(content));
+    return value.array();
   }
 
   private MemcachedGetPartsCommandTest line(String line) {
@@ -91,7 +91,7 @@ class MemcachedGetPartsCommandTest {
       value(parts.get(0).key(), value(0)).value(parts.get(1).key(), value(1)).line("END");
       assertThat(feed(command, new SplittableRandom(seed))).as("seed %d", seed).isTrue();
       assertThat(command.getLatch().getCount()).isZero();
-      assertThat(parts).hasSize(3).allMatch(MemcachedPartReceiver::isValid);
+      assertThat(parts).hasSize(3).allMatch(MemcachedPartReceiver::decode);
       assertThat(heard).isPositive();
       assertThat(received).isEqualTo(bytes);
       parts.clear();
@@ -106,11 +106,11 @@ class MemcachedGetPartsCommandTest {
     value(parts.get(0).key(), value(0)).value(parts.get(0).key(), again);
     value(parts.get(1).key(), new byte[90]).line("END");
     assertThat(feed(command, new SplittableRandom(1))).isTrue();
-    assertThat(parts.get(0).isValid()).isTrue();
+    assertThat(parts.get(0).decode()).isTrue();
     assertThat(parts.get(1).isPresent()).isTrue();
-    assertThat(parts.get(1).isValid()).isFalse();
+    assertThat(parts.get(1).decode()).isFalse();
     assertThat(parts.get(2).isPresent()).isFalse();
-    assertThat(parts.get(2).isValid()).isFalse();
+    assertThat(parts.get(2).decode()).isFalse();
   }
 
   @Test
@@ -161,7 +161,7 @@ class MemcachedGetPartsCommandTest {
       value(parts.get(0).key(), value(0)).value(parts.get(1).key(), value(1)).line("END");
       assertThat(receive(command, ByteBuffer.wrap(answer.toByteArray()), seed)).isLessThan(8000);
       assertThat(command.getLatch().getCount()).isZero();
-      assertThat(parts).allMatch(MemcachedPartReceiver::isValid);
+      assertThat(parts).allMatch(MemcachedPartReceiver::decode);
       assertThat(received).isEqualTo(bytes);
       parts.clear();
       answer.reset();

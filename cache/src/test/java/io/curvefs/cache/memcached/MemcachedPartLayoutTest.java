@@ -14,10 +14,10 @@ import net.jqwik.api.constraints.LongRange;
 import org.junit.jupiter.api.Test;
 
 class MemcachedPartLayoutTest {
-  private static final MacIntegrityTag SEAL =
-      new MacIntegrityTag(new byte[MacIntegrityTag.KEY_BYTES], new JdkGcmTag());
+  private static final EncryptingPartCodec CODEC =
+      new EncryptingPartCodec(new byte[EncryptingPartCodec.KEY_BYTES], new JdkGcmCipher());
   private static final MemcachedPartFormat LONGEST =
-      MemcachedPartFormat.signed(new UUID(-1, -1), SEAL);
+      MemcachedPartFormat.encrypted(new UUID(-1, -1), CODEC);
 
   /** What an item may have in a server that was started without options, key and all. */
   private static final int ITEM_BYTES_MAX = 1 << 20;
@@ -63,7 +63,8 @@ class MemcachedPartLayoutTest {
     assertThat(first.length()).isLessThanOrEqualTo(250);
     assertThat(first).matches("[!-~]+");
     assertThat(LONGEST.key(id, 1)).isNotEqualTo(first);
-    assertThat(MemcachedPartFormat.signed(new UUID(-1, -2), SEAL).key(id, 0)).isNotEqualTo(first);
+    assertThat(MemcachedPartFormat.encrypted(new UUID(-1, -2), CODEC).key(id, 0))
+        .isNotEqualTo(first);
   }
 
   @Test

@@ -17,7 +17,7 @@ import org.junit.jupiter.api.Test;
 
 /** Reads the input as the reply to {@code get} and to {@code stats}. */
 class MemcachedReplyFuzzTest extends FuzzTarget {
-  private static final MemcachedPartFormat FORMAT = MemcachedPartFormat.unsigned(new UUID(7, 7));
+  private static final MemcachedPartFormat FORMAT = MemcachedPartFormat.plain(new UUID(7, 7));
   private static final SliceBlockId ID = new SliceBlockId(3, 1, 20);
   private static final String MEMORY =
       "limit_maxbytes 67108864,total_malloced 67108864,growth_factor 1.25,chunk_size 48,slab_chunk_max 524288,uptime 9,9:total_pages 3,items:9:age 5";
@@ -28,13 +28,10 @@ class MemcachedReplyFuzzTest extends FuzzTarget {
   protected List<byte[]> seeds() {
     ByteBuffer content = ByteBuffer.wrap(TestBlocks.bytesOf(ID));
     ByteBuffer value = ByteBuffer.allocate(FORMAT.valueBytes(ID, 0));
-    FORMAT.putHeader(value, ID, 0, List.of(content));
+    FORMAT.encode(value, ID, 0, List.of(content));
     String reply =
         "VALUE %s 0 %d\r\n%s\r\nEND\r\n"
-            .formatted(
-                FORMAT.key(ID, 0),
-                value.limit(),
-                new String(value.put(content).array(), ISO_8859_1));
+            .formatted(FORMAT.key(ID, 0), value.limit(), new String(value.array(), ISO_8859_1));
     return List.of(reply.getBytes(ISO_8859_1), stats(MEMORY), stats(MEMORY + "," + SSD));
   }
 
@@ -47,7 +44,7 @@ class MemcachedReplyFuzzTest extends FuzzTarget {
     byte[] content = new byte[ID.length()];
     MemcachedPartReceiver part =
         new MemcachedPartReceiver(FORMAT, ID, 0, List.of(ByteBuffer.wrap(content)));
-    if (feed(new MemcachedGetPartsCommand(List.of(part), () -> {}), input) && part.isValid()) {
+    if (feed(new MemcachedGetPartsCommand(List.of(part), () -> {}), input) && part.decode()) {
       return true;
     }
     MemcachedStatsCommand stats =

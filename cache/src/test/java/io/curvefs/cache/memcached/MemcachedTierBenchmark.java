@@ -42,7 +42,7 @@ public class MemcachedTierBenchmark {
   public int blockKib;
 
   @Param({"false", "true"})
-  public boolean signed;
+  public boolean encrypted;
 
   private MemcachedProcess server;
   private MemcachedTier tier;
@@ -68,8 +68,8 @@ public class MemcachedTierBenchmark {
                 patient,
                 patient),
             pool);
-    if (signed) {
-      tier.signWith(new byte[MacIntegrityTag.KEY_BYTES], new JdkGcmTag());
+    if (encrypted) {
+      tier.encryptWith(new byte[EncryptingPartCodec.KEY_BYTES], new JdkGcmCipher());
     }
     tier.setServers(List.of(server.server()));
     content = TestBlocks.content(pool, block(0));

@@ -68,7 +68,7 @@ class MemcachedTierTest {
   }
 
   private String key(SliceBlockId id, int part) {
-    return MemcachedPartFormat.unsigned(namespace).key(id, part);
+    return MemcachedPartFormat.plain(namespace).key(id, part);
   }
 
   private byte[] range(SliceBlockId id, int offset, int length) throws IOException {
@@ -172,7 +172,7 @@ class MemcachedTierTest {
       stranger.store(BLOCK, content, 1);
       content.release();
     }
-    return server.get(MemcachedPartFormat.unsigned(other).key(BLOCK, 1));
+    return server.get(MemcachedPartFormat.plain(other).key(BLOCK, 1));
   }
 
   @Test

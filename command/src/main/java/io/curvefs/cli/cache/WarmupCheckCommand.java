@@ -36,6 +36,7 @@ final class WarmupCheckCommand implements Callable<Integer> {
     WarmupJobStatus job = done.job();
     if (json) {
       JsonOutput.print(values(job));
+      WarmupStatusPrinter.printWarnings(job);
       done.printSkipReasons();
     } else {
       System.out.printf("%d files, %s%n", job.filesCached(), ByteSize.text(job.bytesDone()));

@@ -144,6 +144,7 @@ record WarmupStatusPrinter(WarmupControlClient mount, WarmupJobStatus job) {
     if (job.filesFailed() > 0) {
       printResult();
     } else {
+      printWarnings(job);
       printSkipReasons();
     }
   }

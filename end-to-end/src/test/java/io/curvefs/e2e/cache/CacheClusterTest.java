@@ -214,7 +214,7 @@ class CacheClusterTest {
   }
 
   @Test
-  void mounts_of_a_closed_cluster_sign_all_that_they_store() throws IOException {
+  void mounts_of_a_closed_cluster_encrypt_all_that_they_store() throws IOException {
     Memcached server = memcached();
     register(server);
     write(without);
@@ -222,7 +222,7 @@ class CacheClusterTest {
 
     List<String> keys = new ArrayList<>();
     Await.until("a list of the values", FOLLOW_MAX, () -> keys.addAll(keys(server)));
-    assertThat(keys).allMatch(key -> key.startsWith("key=cfs2"));
+    assertThat(keys).allMatch(key -> key.startsWith("key=cfs3"));
   }
 
   /** None while the server is busy with its own look at them. */

@@ -106,7 +106,7 @@ final class MountCaches implements AutoCloseable {
             : null;
     this.cache = new TieredBlockCache(pool, memory, disk, memcached, source, tiers, saves);
     if (options.memcached()) {
-      meta.onCacheKey(key -> memcached.signWith(key, OpenSslGcmTagCalculator.fastest()));
+      meta.onCacheKey(key -> memcached.encryptWith(key, OpenSslGcmCipher.fastest()));
       meta.onCacheServers(servers -> memcached.setServers(members(servers)));
     }
   }

@@ -265,9 +265,8 @@ public final class CoordinatorService {
     Routing.Builder routing = tables.routing();
     if (!get.getFileSystem().isEmpty()) {
       FileSystem fileSystem = tables.requireFileSystem(get.getFileSystem());
-      routing
-          .setFileSystem(FileSystemSecrets.visibleTo(caller.getGrant(), fileSystem))
-          .setCacheKey(tokens.cacheKey(tables, fileSystem, caller));
+      routing.setFileSystem(FileSystemSecrets.visibleTo(caller.getGrant(), fileSystem));
+      tokens.addCacheKey(routing, tables, fileSystem, caller);
       CacheCluster shared = tables.cacheCluster(Sites.cacheCluster(fileSystem, get.getSite()));
       if (shared != null) {
         routing.setCacheCluster(shared);

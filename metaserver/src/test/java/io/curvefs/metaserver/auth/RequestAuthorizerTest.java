@@ -375,7 +375,7 @@ class RequestAuthorizerTest {
     assertThat(ours.getFileSystem().toString()).contains("secret-of-ours");
     assertThat(ours.getCacheKey())
         .hasSize(32)
-        .isEqualTo(routing(admin, "ours").getCacheKey())
+        .isNotEqualTo(routing(admin, "ours").getCacheKey())
         .isNotEqualTo(routing(admin, "theirs").getCacheKey());
   }
 

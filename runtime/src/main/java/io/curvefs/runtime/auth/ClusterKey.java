@@ -7,6 +7,7 @@ import io.curvefs.proto.KeyMaterial;
 import io.curvefs.proto.SignedGrant;
 import io.curvefs.proto.TokenContent;
 import io.curvefs.runtime.io.Checksums;
+import java.nio.ByteBuffer;
 import java.security.GeneralSecurityException;
 import java.security.KeyPair;
 import java.security.KeyPairGenerator;
@@ -31,7 +32,10 @@ public record ClusterKey(KeyMaterial material) {
   private static final int SHORT_BYTES = 16;
 
   private static final byte FOR_GRANT = 1;
-  private static final byte FOR_CACHE = 2;
+
+  // Purpose 2 is reserved: read-only tokens know the keys that were derived for it.
+  private static final byte FOR_CACHE_OF_WRITERS = 3;
+  private static final byte FOR_CACHE_OF_TOKEN = 4;
 
   public static ClusterKey generate(SecureRandom random) {
     try {
@@ -107,9 +111,21 @@ public record ClusterKey(KeyMaterial material) {
         proof(signed.getGrant()).toByteArray(), signed.getProof().toByteArray());
   }
 
-  /** See {@code Routing.cache_key}. */
-  public ByteString cacheKey(FileSystem fileSystem) {
-    return mac(FOR_CACHE, fileSystem.getUuidBytes());
+  /**
+   * Returns the key of a token's values in memcached. Whoever has a key can change what its other
+   * holders read, so only the tokens that may write to the file system share one. A read-only token
+   * has its own, and so has a token of a replaced cluster key.
+   */
+  public ByteString cacheKey(FileSystem fileSystem, Grant grant) {
+    if (!grant.getReadOnly() && grant.getKeyGeneration() >= generation()) {
+      return mac(FOR_CACHE_OF_WRITERS, fileSystem.getUuidBytes());
+    }
+    ByteBuffer token =
+        ByteBuffer.allocate(Long.BYTES + Integer.BYTES)
+            .putLong(grant.getId())
+            .putInt(grant.getKeyGeneration());
+    return mac(
+        FOR_CACHE_OF_TOKEN, ByteString.copyFrom(token.flip()).concat(fileSystem.getUuidBytes()));
   }
 
   private ByteString proof(ByteString grant) {

@@ -13,7 +13,7 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Keeps {@link PendingManifest}s in the shared cache, where they are checked and signed like
+ * Keeps {@link PendingManifest}s in the shared cache, where they are checked and encrypted like
  * blocks. Each takes two, with indexes that no slice has:
  *
  * <pre>

@@ -18,6 +18,7 @@ import java.util.List;
 /** Reads the mount's directory tree through the mount's own metadata cache. */
 public final class MountWarmupNamespace implements WarmupNamespace {
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final FileBlockLister blocks;
   private final ListingFilter filter;
   private final InodeId root;
@@ -29,6 +30,7 @@ public final class MountWarmupNamespace implements WarmupNamespace {
       InodeId root,
       boolean readOnly) {
     this.namespace = namespace;
+    this.meta = meta;
     this.blocks = new FileBlockLister(namespace, meta, readOnly);
     this.filter = filter;
     this.root = root;
@@ -57,6 +59,17 @@ public final class MountWarmupNamespace implements WarmupNamespace {
   @Override
   public boolean hides(ByteString name, InodeId directory) throws ErrorCodeException {
     return filter.hides(name, directory);
+  }
+
+  @Override
+  public String memcachedNote() {
+    if (meta.hasCacheKeyOfReadOnlyToken()) {
+      return "note: this mount's data in memcached serves only mounts with the same read-only token";
+    }
+    return meta.fileSystem().hasReadOnlyKeys()
+        ? "note: this mount's data in memcached does not serve mounts with a read-only token,"
+            + " which need a warmup of their own"
+        : "";
   }
 
   @Override

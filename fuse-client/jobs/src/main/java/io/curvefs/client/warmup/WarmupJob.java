@@ -230,6 +230,17 @@ final class WarmupJob {
     return problems.isEmpty() ? "" : "warning: " + problems;
   }
 
+  private String memcachedNote() {
+    boolean usesMemcached =
+        request.storage().tiers().contains(PersistentCacheTier.MEMCACHED)
+            || request.optionalTier() != null;
+    return usesMemcached
+            && request.kind() != WarmupJobKind.EVICT
+            && context.tiers.exists(PersistentCacheTier.MEMCACHED)
+        ? context.tree.memcachedNote()
+        : "";
+  }
+
   private long millisSince(long nanos) {
     return TimeUnit.NANOSECONDS.toMillis(context.nanoTime.getAsLong() - nanos);
   }
@@ -259,7 +270,10 @@ final class WarmupJob {
           end(
               WarmupJobState.DONE,
               join(
-                  refusal, unrecorded == 0 ? "" : unrecorded + UNRECORDED_SUFFIX, tierWarnings())));
+                  refusal,
+                  unrecorded == 0 ? "" : unrecorded + UNRECORDED_SUFFIX,
+                  tierWarnings(),
+                  memcachedNote())));
     } catch (InterruptedException e) {
       OrderedPrefetchWindow ordered = window;
       window = null; // an interrupted job stays registered, but no longer follows its reader
@@ -313,7 +327,8 @@ final class WarmupJob {
     closeQuietly(skipped);
     outcomes.publishMetrics();
     log.info("warmup job {} has ended: {} {}", id, end, why);
-    return status(end, context.clock.instant().getEpochSecond(), join(why, outcomes.skipWarning()));
+    String skips = request.kind() == WarmupJobKind.ADD ? outcomes.skipWarning() : "";
+    return status(end, context.clock.instant().getEpochSecond(), join(why, skips));
   }
 
   /** Ends a cancelled job that will never {@link #run}. */

@@ -34,6 +34,9 @@ public interface WarmupNamespace {
     return false;
   }
 
+  /** Says which hosts cannot use this mount's blocks in memcached; empty if all can. */
+  String memcachedNote();
+
   /**
    * Returns the first part of each file that still exists and has no pending marks, restricted to
    * the chunks in the share.

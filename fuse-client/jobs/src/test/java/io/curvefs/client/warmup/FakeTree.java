@@ -185,6 +185,13 @@ final class FakeTree implements WarmupNamespace {
     return blocks;
   }
 
+  volatile String memcachedNote = "";
+
+  @Override
+  public String memcachedNote() {
+    return memcachedNote;
+  }
+
   @Override
   public synchronized Attributes root() {
     return inodes.get(1L);

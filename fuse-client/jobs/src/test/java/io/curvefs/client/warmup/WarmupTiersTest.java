@@ -97,6 +97,16 @@ class WarmupTiersTest extends JobsInMemory {
   }
 
   @Test
+  void only_a_job_that_fills_memcached_says_which_hosts_that_does_not_serve() throws IOException {
+    tree.memcachedNote = "note: not for all";
+    assertThat(succeed().message()).isEmpty();
+
+    tiers.tier(MEMCACHED, PLENTY);
+    assertThat(run(add(), "/").message()).as("for the disk").isEmpty();
+    assertThat(succeed().message()).isEqualTo("note: not for all");
+  }
+
+  @Test
   void a_server_whose_share_went_to_others_is_named() throws IOException {
     tiers.tier(MEMCACHED, PLENTY).memcachedDown = List.of("gpu7:11211");
 

@@ -162,6 +162,7 @@ public record SessionRequestHandler(
     return lease(tables)
         .setEnablingAuth(tokens.needsToken(caller))
         .setOldToken(caller.getGrant().getOldKey())
+        .setCallerToken(caller.getGrant().getId())
         .build();
   }
 

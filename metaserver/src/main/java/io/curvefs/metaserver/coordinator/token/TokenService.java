@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.coordinator.token;
 
-import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
@@ -15,6 +14,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.IssuedToken;
 import io.curvefs.proto.PutToken;
+import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.runtime.auth.AccessToken;
 import io.curvefs.runtime.auth.ClusterKey;
@@ -40,21 +40,23 @@ public record TokenService(Coordinator coordinator, Supplier<@Nullable ClusterKe
   }
 
   /**
-   * See {@code Routing.cache_key}. Until a grace period ends, all mounts keep the cache key of the
-   * previous cluster key, so that old tokens never obtain the next one.
+   * Sets {@code Routing.cache_key} for a caller that has a token. Until a grace period ends, cache
+   * keys come from the previous cluster key, so that old tokens never obtain the next ones.
    */
-  public ByteString cacheKey(
-      CoordinatorTables tables, FileSystem fileSystem, CallerIdentity caller) {
+  public void addCacheKey(
+      Routing.Builder routing,
+      CoordinatorTables tables,
+      FileSystem fileSystem,
+      CallerIdentity caller) {
     ClusterKey recorded = tables.clusterKey();
     ClusterKey known = recorded == null ? key.get() : recorded;
-    if (known == null || !caller.hasGrant()) {
-      return ByteString.EMPTY;
+    if (known != null && caller.hasGrant()) {
+      ClusterKey used =
+          known.material().hasPrevious() ? new ClusterKey(known.material().getPrevious()) : known;
+      routing
+          .setCacheKey(used.cacheKey(fileSystem, caller.getGrant()))
+          .setCacheKeyGrant(caller.getGrant());
     }
-    ClusterKey used =
-        known.material().hasPrevious() ? new ClusterKey(known.material().getPrevious()) : known;
-    return caller.getGrant().getKeyGeneration() < used.generation()
-        ? ByteString.EMPTY
-        : used.cacheKey(fileSystem);
   }
 
   ClusterKey requireKey() throws ErrorCodeException {

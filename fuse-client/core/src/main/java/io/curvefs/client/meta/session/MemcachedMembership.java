@@ -13,7 +13,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Holds the latest known list of memcached servers shared by the file system's mounts and the key
- * for signing cached values, and notifies listeners of changes. Thread-safe.
+ * for encrypting cached values, and notifies listeners of changes. Thread-safe.
  */
 final class MemcachedMembership {
   private static final Logger log = LoggerFactory.getLogger(MemcachedMembership.class);
@@ -24,7 +24,7 @@ final class MemcachedMembership {
   @GuardedBy("this")
   private Consumer<List<CacheServer>> listener = servers -> {};
 
-  /** Empty if authentication is disabled. */
+  /** Empty until a routing has had a usable key. */
   @GuardedBy("this")
   private ByteString key = ByteString.EMPTY;
 
@@ -32,8 +32,8 @@ final class MemcachedMembership {
   private Consumer<byte[]> keyListener = none -> {};
 
   /**
-   * Sets the listener for the signing key. It is called as soon as a key is known, and before the
-   * servers from the same update are reported.
+   * Sets the listener for the key. It is called as soon as a key is known, and before the servers
+   * from the same update are reported.
    */
   synchronized void listenForKey(Consumer<byte[]> newListener) {
     keyListener = newListener;
@@ -43,15 +43,24 @@ final class MemcachedMembership {
   }
 
   /**
-   * Applies a routing update. An update without a key keeps the current key, so a mount that signs
-   * continues to sign.
+   * Applies a routing update. An update without a usable key keeps the current key, so a mount that
+   * encrypts continues to encrypt. Only a cluster without authentication gets servers without a
+   * key.
    */
   synchronized void update(Routing routing) {
-    if (!routing.getCacheKey().isEmpty() && !routing.getCacheKey().equals(key)) {
+    if (routing.hasCacheKeyGrant() && !routing.getCacheKey().equals(key)) {
       key = routing.getCacheKey();
       keyListener.accept(key.toByteArray());
     }
-    use(routing.getCacheCluster());
+    // A key without a grant is one that read-only tokens know too.
+    if (key.isEmpty() && !routing.getCacheKey().isEmpty()) {
+      if (routing.hasCacheCluster()) {
+        log.info("not using memcached until the metaservers have been upgraded");
+      }
+      use(CacheCluster.getDefaultInstance());
+    } else {
+      use(routing.getCacheCluster());
+    }
   }
 
   /** Sets the listener. It is called with the current servers, then with each change, in order. */

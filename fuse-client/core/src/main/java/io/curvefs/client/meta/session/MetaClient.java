@@ -484,11 +484,16 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /**
-   * Like {@link #onCacheServers}, for the key that signs memcached values. Called once
-   * authentication is enabled.
+   * Like {@link #onCacheServers}, for the key that encrypts memcached values. Called once
+   * authentication is enabled, and whenever the key changes.
    */
   public void onCacheKey(Consumer<byte[]> listener) {
     cacheServers.listenForKey(listener);
+  }
+
+  /** Whether only the holders of one read-only token have this mount's cache key. */
+  public boolean hasCacheKeyOfReadOnlyToken() {
+    return routes.current().getCacheKeyGrant().getReadOnly();
   }
 
   /**

@@ -537,7 +537,10 @@ public final class SessionKeeper implements AutoCloseable {
     if (reply.getOldToken()) {
       token.credentials().reload();
     }
-    if (reply.getEnablingAuth() || reply.getRoutingEpoch() != routes.epoch()) {
+    // The cache key depends on the token, which can be replaced within an epoch.
+    if (reply.getEnablingAuth()
+        || reply.getRoutingEpoch() != routes.epoch()
+        || reply.getCallerToken() != routes.current().getCacheKeyGrant().getId()) {
       refreshRouting(Deadline.in(scheduler, HEARTBEAT_TIMEOUT));
     }
   }

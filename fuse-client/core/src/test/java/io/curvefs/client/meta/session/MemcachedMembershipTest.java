@@ -6,8 +6,10 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.proto.BindCacheClusterRequest;
+import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.Grant;
 import io.curvefs.proto.PutCacheClusterRequest;
 import io.curvefs.proto.Routing;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -103,16 +105,41 @@ class MemcachedMembershipTest {
     MemcachedMembership servers = new MemcachedMembership();
     servers.listenForKey(key -> told.add("key of " + key.length));
     servers.listen(all -> told.add(all.size() + " servers"));
-    Routing.Builder closed = Routing.newBuilder().setCacheKey(ByteString.copyFrom(new byte[32]));
-    closed.getCacheClusterBuilder().addServers(ONE);
+    Routing.Builder closed = routingWithKey(1);
 
     servers.update(Routing.getDefaultInstance());
     servers.update(closed.build());
     servers.update(closed.build());
-    servers.update(closed.clearCacheKey().build());
+    servers.update(closed.clearCacheKey().clearCacheKeyGrant().build());
     servers.listenForKey(key -> told.add("later, key of " + key.length));
 
     assertThat(told).containsExactly("0 servers", "key of 32", "1 servers", "later, key of 32");
+  }
+
+  private static Routing.Builder routingWithKey(int firstByte) {
+    byte[] key = new byte[32];
+    key[0] = (byte) firstByte;
+    return Routing.newBuilder()
+        .setCacheKey(ByteString.copyFrom(key))
+        .setCacheKeyGrant(Grant.newBuilder().setId(7))
+        .setCacheCluster(CacheCluster.newBuilder().addServers(ONE));
+  }
+
+  @Test
+  void the_key_that_all_tokens_get_from_the_previous_release_is_never_used() {
+    List<String> told = new ArrayList<>();
+    MemcachedMembership servers = new MemcachedMembership();
+    servers.listenForKey(key -> told.add("key " + key[0]));
+    servers.listen(all -> told.add(all.size() + " servers"));
+    Routing previousRelease = routingWithKey(9).clearCacheKeyGrant().build();
+
+    servers.update(previousRelease);
+    assertThat(told).as("nor are the servers used without a key").containsExactly("0 servers");
+
+    servers.update(routingWithKey(1).build());
+    servers.update(previousRelease);
+    servers.update(routingWithKey(2).build());
+    assertThat(told).containsExactly("0 servers", "key 1", "1 servers", "key 2");
   }
 
   @Test

@@ -16,6 +16,7 @@ import io.curvefs.cache.tier.TieredBlockCache;
 import io.curvefs.cache.tier.TieredCacheOptions;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -29,7 +30,7 @@ import org.junit.jupiter.api.Test;
 
 /** With a key, on a real server that others write to as well. */
 @Tag("packages")
-class SignedValuesTest {
+class EncryptedValuesTest {
   private static final int FORGED = 1000;
   private static final int KINDS = 10;
   private static final byte[] KEY = key(1);
@@ -39,9 +40,9 @@ class SignedValuesTest {
   private static MemcachedProcess server;
 
   private final UUID namespace = UUID.randomUUID();
-  private final MemcachedPartFormat signed =
-      MemcachedPartFormat.signed(namespace, new MacIntegrityTag(KEY, new JdkGcmTag()));
-  private final MemcachedPartFormat unsigned = MemcachedPartFormat.unsigned(namespace);
+  private final MemcachedPartFormat encrypted =
+      MemcachedPartFormat.encrypted(namespace, new EncryptingPartCodec(KEY, new JdkGcmCipher()));
+  private final MemcachedPartFormat plain = MemcachedPartFormat.plain(namespace);
   private final PagePool pool = new PagePool(128L << 20);
   private final List<AutoCloseable> open = new ArrayList<>();
 
@@ -64,7 +65,7 @@ class SignedValuesTest {
   }
 
   private static byte[] key(int seed) {
-    byte[] key = new byte[MacIntegrityTag.KEY_BYTES];
+    byte[] key = new byte[EncryptingPartCodec.KEY_BYTES];
     new Random(seed).nextBytes(key);
     return key;
   }
@@ -78,7 +79,7 @@ class SignedValuesTest {
 
   private MemcachedTier host(byte[] key) {
     MemcachedTier tier = host();
-    tier.signWith(key, new JdkGcmTag());
+    tier.encryptWith(key, new JdkGcmCipher());
     return tier;
   }
 
@@ -93,32 +94,35 @@ class SignedValuesTest {
 
   private static byte[] value(MemcachedPartFormat format, SliceBlockId id, byte[] content) {
     ByteBuffer value = ByteBuffer.allocate(format.valueBytes(id, 0));
-    format.putHeader(value, id, 0, List.of(ByteBuffer.wrap(content)));
-    return value.put(content).array();
+    format.encode(value, id, 0, List.of(ByteBuffer.wrap(content)));
+    return value.array();
   }
 
   /** A wrong value for a block of one part, made of all that can be had without the key. */
   private byte[] forged(int kind, SliceBlockId id, Random random) {
     byte[] wrong = new byte[id.length()];
     random.nextBytes(wrong);
-    byte[] right = value(signed, id, TestBlocks.bytesOf(id));
-    int sealAt = signed.headerBytes() - new MacIntegrityTag(KEY, new JdkGcmTag()).bytes();
+    byte[] right = value(encrypted, id, TestBlocks.bytesOf(id));
+    int tagAt =
+        encrypted.headerBytes() - new EncryptingPartCodec(KEY, new JdkGcmCipher()).tagBytes();
     SliceBlockId other = new SliceBlockId(id.slice() + 1, id.index(), id.length());
     MemcachedPartFormat ofOtherFileSystem =
-        MemcachedPartFormat.signed(new UUID(1, 2), new MacIntegrityTag(KEY, new JdkGcmTag()));
+        MemcachedPartFormat.encrypted(
+            new UUID(1, 2), new EncryptingPartCodec(KEY, new JdkGcmCipher()));
     return switch (kind) {
-      case 0 -> value(unsigned, id, wrong);
-      case 1 -> Arrays.copyOf(value(unsigned, id, wrong), right.length);
+      case 0 -> value(plain, id, wrong);
+      case 1 -> Arrays.copyOf(value(plain, id, wrong), right.length);
       case 2 ->
           value(
-              MemcachedPartFormat.signed(namespace, new MacIntegrityTag(key(2), new JdkGcmTag())),
+              MemcachedPartFormat.encrypted(
+                  namespace, new EncryptingPartCodec(key(2), new JdkGcmCipher())),
               id,
               wrong);
-      case 3 -> value(signed, other, wrong);
-      case 4 -> with(value(signed, other, wrong), 0, Arrays.copyOf(right, sealAt));
-      case 5 -> with(value(ofOtherFileSystem, id, wrong), 0, Arrays.copyOf(right, sealAt));
-      case 6 -> with(right, signed.headerBytes(), wrong);
-      case 7 -> with(with(right, signed.headerBytes(), wrong), sealAt, new byte[32]);
+      case 3 -> value(encrypted, other, wrong);
+      case 4 -> with(value(encrypted, other, wrong), 0, Arrays.copyOf(right, tagAt));
+      case 5 -> with(value(ofOtherFileSystem, id, wrong), 0, Arrays.copyOf(right, tagAt));
+      case 6 -> with(right, encrypted.headerBytes(), wrong);
+      case 7 -> with(with(right, encrypted.headerBytes(), wrong), tagAt, new byte[32]);
       case 8 -> Arrays.copyOf(right, random.nextInt(right.length));
       default -> {
         right[random.nextInt(right.length)] ^= (byte) (1 << random.nextInt(8));
@@ -140,7 +144,7 @@ class SignedValuesTest {
     for (int i = 0; i < FORGED; i++) {
       SliceBlockId id = new SliceBlockId(1, i, 16 + random.nextInt(10_000));
       blocks.add(id);
-      server.set(signed.key(id, 0), forged(i % KINDS, id, random));
+      server.set(encrypted.key(id, 0), forged(i % KINDS, id, random));
     }
     MemcachedTier reader = host(KEY);
     try (TieredBlockCache cache =
@@ -170,21 +174,47 @@ class SignedValuesTest {
   }
 
   @Test
+  void the_server_gets_none_of_the_content_and_the_caller_keeps_it() throws IOException {
+    SliceBlockId id = new SliceBlockId(3, 0, 17_000);
+    String line = "private-record-0\n";
+    ByteBuffer content = StandardCharsets.US_ASCII.encode(line.repeat(1000));
+    MemcachedTier tier = host(KEY);
+
+    tier.put(id, List.of(content));
+
+    assertThat(server.get(encrypted.key(id, 0)))
+        .asString(StandardCharsets.ISO_8859_1)
+        .hasSizeGreaterThan(id.length())
+        .doesNotContain("private");
+    assertThat(content)
+        .isEqualTo(StandardCharsets.US_ASCII.encode(line.repeat(1000)))
+        .isEqualTo(host(KEY).get(id));
+  }
+
+  /** A writer copies a pending file to the cache only for readers with its own id. */
+  @Test
+  void only_hosts_with_the_same_key_count_as_users_of_the_same_cache() {
+    assertThat(host(KEY).clusterId())
+        .isEqualTo(host(KEY).clusterId())
+        .isNotIn(0L, host(key(2)).clusterId(), host().clusterId());
+  }
+
+  @Test
   void parts_of_one_block_cannot_change_places_whether_all_is_read_or_a_range() throws IOException {
     MemcachedTier tier = host(KEY);
     store(tier, LARGE);
     assertAndRelease(tier.read(LARGE), LARGE);
-    byte[] identityOfSecond = Arrays.copyOf(server.get(signed.key(LARGE, 1)), 52);
-    byte[] swapped = with(server.get(signed.key(LARGE, 0)), 0, identityOfSecond);
+    byte[] identityOfSecond = Arrays.copyOf(server.get(encrypted.key(LARGE, 1)), 52);
+    byte[] swapped = with(server.get(encrypted.key(LARGE, 0)), 0, identityOfSecond);
 
-    server.set(signed.key(LARGE, 1), swapped);
+    server.set(encrypted.key(LARGE, 1), swapped);
     assertThat(tier.read(LARGE)).isNull();
-    server.set(signed.key(LARGE, 1), swapped);
+    server.set(encrypted.key(LARGE, 1), swapped);
     ByteBuffer range = ByteBuffer.allocate(10);
     assertThat(tier.readRange(LARGE, MemcachedPartLayout.BYTES, range, (parts, start) -> {}))
         .isZero();
     assertThat(range.array()).containsOnly(0);
-    assertThat(server.get(signed.key(LARGE, 1))).isNull();
+    assertThat(server.get(encrypted.key(LARGE, 1))).isNull();
     assertThat(tier.readRange(LARGE, 0, range, (parts, start) -> {})).isPositive();
   }
 
@@ -195,17 +225,17 @@ class SignedValuesTest {
     store(tier, LARGE);
     long before = tier.generation();
 
-    tier.signWith(KEY, new JdkGcmTag());
+    tier.encryptWith(KEY, new JdkGcmCipher());
     long after = tier.generation();
     assertThat(after).as("warmups look anew").isNotEqualTo(before);
     assertThat(tier.read(LARGE)).isNull();
     assertThat(tier.contains(LARGE)).isFalse();
     store(tier, LARGE);
     assertThat(tier.contains(LARGE)).isTrue();
-    tier.signWith(KEY, new JdkGcmTag());
+    tier.encryptWith(KEY, new JdkGcmCipher());
     assertThat(tier.generation()).isEqualTo(after);
     assertThat(tier.evict(LARGE)).isTrue();
-    assertThat(server.get(signed.key(LARGE, 0))).isNull();
+    assertThat(server.get(encrypted.key(LARGE, 0))).isNull();
   }
 
   @Test
