@@ -42,7 +42,7 @@ class MemcachedPartFormatTest {
   /** Decodes a copy. */
   private static boolean fits(
       MemcachedPartFormat format, SliceBlockId id, int part, ByteBuffer value) {
-    ByteBuffer copy = ByteBuffer.wrap(value.array().clone());
+    ByteBuffer copy = ByteBuffer.allocate(value.remaining()).put(value.duplicate());
     ByteBuffer header = copy.slice(0, format.headerBytes());
     return format.decode(id, part, header, List.of(copy.position(format.headerBytes())));
   }
