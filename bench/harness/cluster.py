@@ -17,6 +17,7 @@ from harness.host import HOME, Environment, Finished, Host, Process, install, is
 from harness.store import CERTIFICATE
 from harness.usage import fuse_processes
 
+LOCAL_COMMANDS = "--version", "clone", "copy", "remove", "snapshot", "stats", "warmup", "writeback"  # need no metaserver
 DATA_GROUPS = 3  # the default of a new cluster
 FILE_SYSTEM = "bench"
 KEYS = "--access-key", "access", "--secret-key", "secret"
@@ -94,6 +95,7 @@ class Cluster(System):
         self.metrics_ports: list[int] = []
         self.servers: list[Process] = []
         self.data_groups = DATA_GROUPS
+        self.needs_no_auth = False
 
     def start(self, metaservers: int, auth: bool, data_groups: int = DATA_GROUPS) -> None:
         self.data_groups = data_groups
@@ -105,6 +107,10 @@ class Cluster(System):
             self.commands.append(["--id", n, "--listen", address, "--data-dir", self.directory / str(n), *shared])
             self.metrics_ports.append(self.host.ports())
             self.commands[-1] += "--metrics", f"127.0.0.1:{self.metrics_ports[-1]}"
+        # This host may have tokens of other clusters. Builds that lack the option accept the cluster anyway.
+        self.needs_no_auth = not auth and "--no-auth" in self.curvefs("fs", "list", "--help").output
+        if self.needs_no_auth:
+            self.mount_options = ",".join(filter(None, ["noauth", self.mount_options]))
         self.restart()
         self.servers[0].wait_until(lambda: not auth or any(self.directory.glob("config/curvefs/tokens.d/cluster*")))
 
@@ -124,8 +130,11 @@ class Cluster(System):
     def processes(self) -> dict[str, list[int]]:
         return {"metaserver": [server.pid for server in self.servers]}
 
+    def command(self, *words: object) -> list[object]:
+        return [self.program, *words, *(["--no-auth"] if self.needs_no_auth and words[0] not in LOCAL_COMMANDS else [])]
+
     def curvefs(self, *words: object) -> Finished:
-        return self.host.run(self.program, *words, env=self.env)
+        return self.host.run(*self.command(*words), env=self.env)
 
     def mount(self, options: str = "") -> "Mount":
         return Mount(self, options)

@@ -109,7 +109,7 @@ class Site:
         server = host.start("memcached", *self.link.enter, "memcached", "-u", "root", "-l", "127.0.0.1", "-p", port, "-m", mib)
         server.wait_until(lambda: f":{port:04X} " in Path(f"/proc/{server.pid}/net/tcp").read_text())
         add = "cachecluster", "add", self.name, f"127.0.0.1:{port}"
-        host.run(*self.link.enter, self.cluster.program, *add, env=self.cluster.env)
+        host.run(*self.link.enter, *self.cluster.command(*add), env=self.cluster.env)
         self.cluster.curvefs("site", "add", self.name, "--fs", self.cluster.file_system, "--cache-cluster", self.name)
         return server
 

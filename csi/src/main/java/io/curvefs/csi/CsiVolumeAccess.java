@@ -18,12 +18,13 @@ record CsiVolumeAccess(boolean readOnly, List<String> options) {
 
   /**
    * Options that volumes may not set, because they give access to other directories or to files on
-   * the node.
+   * the node, or let the node trust any server.
    */
   private static final Set<String> FORBIDDEN_OPTIONS =
       Set.of(
           "subdir",
           "token_file",
+          "noauth",
           "log_file",
           "access_log",
           "cache_dir",

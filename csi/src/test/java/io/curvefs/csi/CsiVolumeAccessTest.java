@@ -30,6 +30,7 @@ class CsiVolumeAccessTest {
         "noatime,subdir=/",
         "log_file=/x",
         "token_file=/x",
+        "noauth",
         "cache_dir=/x",
         "remount",
         "x-a\nb",

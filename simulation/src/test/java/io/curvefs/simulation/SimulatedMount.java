@@ -13,7 +13,6 @@ import io.curvefs.runtime.rpc.ProtocolVersion;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.time.Duration;
-import java.util.List;
 import java.util.stream.Stream;
 
 /**
@@ -41,7 +40,7 @@ public record SimulatedMount(
         operationMax,
         MetaOptions.KNOWN_FILES,
         hasLeases,
-        new TokenSource.Keyring(List.of()));
+        TokenSource.none());
   }
 
   /** Opens a session. Must be called by a task of the process. */

@@ -87,7 +87,8 @@ public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
       advanceStage(anonymous, open.keySet(), key, AuthStage.AUTH_STAGE_ENFORCED);
       System.out.println(
           "authentication is enabled. 'curvefs cluster token list' shows the tokens that"
-              + " mounts obtained; for other hosts, run 'curvefs cluster token create'");
+              + " mounts obtained; for other hosts, run 'curvefs cluster token create --fs"
+              + " NAME'. Remove --no-auth and -o noauth from scripts and fstab");
       return 0;
     }
   }

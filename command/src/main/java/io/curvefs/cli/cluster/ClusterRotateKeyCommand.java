@@ -26,6 +26,7 @@ import java.security.SecureRandom;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -146,7 +147,8 @@ final class ClusterRotateKeyCommand extends MetaServerRequestCommand {
     }
     System.out.println("the cluster key is rotated; " + period(done.getKeyStatus()));
     System.out.println(
-        "give every host a new token ('curvefs cluster token create'); 'curvefs clients' shows who"
+        "give every host a new token ('curvefs cluster token create --fs NAME');"
+            + " 'curvefs clients' shows who"
             + " still uses an old one. After the period, rotate the bucket keys and take a backup");
   }
 
@@ -169,9 +171,8 @@ final class ClusterRotateKeyCommand extends MetaServerRequestCommand {
     client.credentials().adopt(admin);
     sendToAll(rpc, servers, KeyRequest.newBuilder(), UNFINISHED); // unless another key was staged
     Path file =
-        tokens() instanceof TokenSource.FileSource named
-            ? named.file()
-            : Keyring.ofThisUser().fileFor("cluster-" + key + "-admin");
+        Objects.requireNonNullElseGet(
+            tokenFile(), () -> Keyring.ofThisUser().fileFor("cluster-" + key + "-admin"));
     try {
       Keyring.append(file, admin, "for admins, by 'curvefs cluster rotate-key'");
     } catch (IOException e) {
@@ -184,7 +185,7 @@ final class ClusterRotateKeyCommand extends MetaServerRequestCommand {
     System.out.println(
         "new admin token saved in "
             + file
-            + (tokens() instanceof TokenSource.TextSource
+            + (tokenFile() == null && tokens().isExplicit()
                 ? "; use it instead of $" + TokenSource.VARIABLE
                 : ""));
   }

@@ -19,6 +19,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
@@ -251,14 +252,13 @@ public final class CsiCommand extends MetaServerRequestCommand {
 
   private StagerSettings stagerSettings(@Nullable CsiHandoverDirectory handover) {
     Path commands = Path.of(System.getProperty("curvefs.home", "."), "bin").toAbsolutePath();
-    Path tokenFile =
-        tokens() instanceof TokenSource.FileSource named ? named.file().toAbsolutePath() : null;
+    Path tokenFile = tokenFile();
     return new StagerSettings(
         metaservers(),
         commands,
         state.toAbsolutePath(),
-        options,
-        tokenFile,
+        allowsNoAuth() ? Stream.concat(options.stream(), Stream.of("noauth")).toList() : options,
+        tokenFile == null ? null : tokenFile.toAbsolutePath(),
         handover,
         mounterMemory());
   }
@@ -277,7 +277,9 @@ public final class CsiCommand extends MetaServerRequestCommand {
   }
 
   private TokenSource tokensOfCall(String token) {
-    return token.isEmpty() ? tokens() : new TokenSource.TextSource(token, "the volume's secret");
+    return token.isEmpty()
+        ? tokens()
+        : new TokenSource.TextSource(token, "the volume's secret").allowingNoAuth(allowsNoAuth());
   }
 
   private static Path socket(String option, String text) {

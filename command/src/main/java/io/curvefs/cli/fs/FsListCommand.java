@@ -14,6 +14,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.GetUsage;
 import io.curvefs.proto.Routing;
+import io.curvefs.runtime.rpc.ClientCredentials;
 import java.io.IOException;
 import java.util.HashMap;
 import java.util.List;
@@ -55,7 +56,7 @@ final class FsListCommand extends MetaServerRequestCommand {
     System.out.print(table);
     if (all.isEmpty()) {
       KnownClusters.ofThisUser()
-          .otherCluster(metaservers())
+          .otherCluster(metaservers(), ClientCredentials.of(tokens(), ""))
           .ifPresent(other -> System.err.println("curvefs: " + other));
     }
     return 0;

@@ -8,6 +8,7 @@ import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.tree.JobReport;
 import io.curvefs.cli.tree.ProcessStatus;
 import io.curvefs.cli.tree.TreeDestination;
+import io.curvefs.client.control.MountControlClient;
 import io.curvefs.client.control.MountSourceAddress;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.control.TreeJobHandle;
@@ -169,7 +170,8 @@ public final class ImportCommand extends MetaServerRequestCommand {
     }
     TreeDestination target = TreeDestination.resolve(destination);
     mounted = MountSourceAddress.parse(target.mount().source());
-    if (lacksToken(target.mount())) {
+    // A cluster without authentication needs --no-auth instead, which the direct attempt says.
+    if (lacksToken(target.mount()) && MountControlClient.of(target.mount()).isAuthenticated()) {
       return importWithoutToken(from, target, patterns);
     }
     try (AdminClient client = connect()) {

@@ -141,7 +141,7 @@ public final class MountCommand implements Callable<Integer> {
     PrometheusMeterRegistry registry = new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
     WorkerSuccession succession =
         takesOver
-            ? WorkerSuccession.takeOver(supervisor, source, directory, parsed, notifier::onProgress)
+            ? WorkerSuccession.takeOver(supervisor, source, directory, parsed, notifier)
             : WorkerSuccession.start(supervisor);
     if (supervisor != null) {
       supervisor.startHeartbeats();

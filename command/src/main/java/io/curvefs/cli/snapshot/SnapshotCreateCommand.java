@@ -130,7 +130,8 @@ public final class SnapshotCreateCommand extends JobReport implements Callable<I
           "warning: "
               + count(SnapshotCounts.UNVERSIONED)
               + " files were imported without object versions, and become unreadable if their"
-              + " source objects change: copy their data with 'curvefs compact --materialize'");
+              + " source objects change: an administrator can copy their data with 'curvefs compact"
+              + " --materialize'");
     }
     if (count(SnapshotCounts.LISTED) > 0) {
       warn(

@@ -6,6 +6,8 @@ import io.curvefs.admin.support.RaftStatsClient;
 import io.curvefs.cli.mount.UmountCommand;
 import io.curvefs.cli.terminal.TerminalDetector;
 import io.curvefs.client.control.MountControlClient;
+import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.tools.stats.CounterSampleDelta;
@@ -54,6 +56,13 @@ public final class StatsCommand implements Callable<Integer> {
   @Option(names = "--count", paramLabel = "N", description = "Stop after N lines.")
   private @Nullable Integer count;
 
+  @Option(
+      names = "--no-auth",
+      description =
+          "Take the Raft counters from a cluster without authentication, although this user has"
+              + " tokens.")
+  private boolean noAuth;
+
   @Override
   public Integer call() throws IOException {
     if ((interval != null && interval < 1) || (count != null && count < 1)) {
@@ -81,8 +90,9 @@ public final class StatsCommand implements Callable<Integer> {
     return 0;
   }
 
-  private static void live(MountControlClient mount, int seconds, int lines) throws IOException {
-    try (RpcClient rpc = new RpcClient(1)) {
+  private void live(MountControlClient mount, int seconds, int lines) throws IOException {
+    TokenSource tokens = TokenSource.of(null).allowingNoAuth(noAuth);
+    try (RpcClient rpc = new RpcClient(1, ClientCredentials.of(tokens, ""))) {
       RaftStatsClient raft = new RaftStatsClient(mount.spec().servers(), rpc);
       Optional<MountControlClient.BacklogStatus> staged = mount.backlog();
       staged.ifPresent(UmountCommand::reportDamage);

@@ -50,6 +50,11 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
               + " token files")
   private @Nullable Path tokenFile;
 
+  @Option(
+      names = "--no-auth",
+      description = "Accept a cluster without authentication, although this user has tokens.")
+  private boolean noAuth;
+
   @Spec private @Nullable CommandSpec spec;
 
   /**
@@ -67,7 +72,15 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
   }
 
   public TokenSource tokens() {
-    return TokenSource.of(inheritedOption("--token-file", tokenFile));
+    return TokenSource.of(tokenFile()).allowingNoAuth(allowsNoAuth());
+  }
+
+  protected @Nullable Path tokenFile() {
+    return inheritedOption("--token-file", tokenFile);
+  }
+
+  protected boolean allowsNoAuth() {
+    return Boolean.TRUE.equals(inheritedOption("--no-auth", noAuth));
   }
 
   public List<HostPort> metaservers() {
@@ -94,8 +107,8 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
   }
 
   /**
-   * Whether a command must go through a mount, because the cluster requires a token and this user
-   * has none for the mount's file system. False if the user has specified a token.
+   * Whether a command must go through a mount, because this user has no token that the cluster
+   * accepts for the mount's file system. False if the user has specified a token.
    */
   public boolean lacksToken(MountTable.MountEntry mount) throws IOException {
     if (tokens().isExplicit()) {
@@ -174,7 +187,8 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
           Network.TCP,
           new SimpleMeterRegistry());
     } catch (ErrorCodeException e) {
-      throw KnownClusters.ofThisUser().explain(e, metaservers());
+      throw KnownClusters.ofThisUser()
+          .explain(e, metaservers(), ClientCredentials.of(tokens, fileSystem));
     }
   }
 

@@ -89,7 +89,7 @@ class BackupTest {
         }
         work.add(CompletableFuture.runAsync(() -> writeAndRemove(mount.vfs, directories.get(1))));
         awaitChanges(work);
-        assertThat(Curvefs.run("backup", file.toString(), "--meta", servers)).isZero();
+        assertThat(Curvefs.run("backup", file.toString(), "--no-auth", "--meta", servers)).isZero();
         awaitChanges(work);
         enough.set(true);
         work.forEach(CompletableFuture::join);

@@ -46,7 +46,9 @@ class RestoredVolumeTest {
         reader.warmUp(file);
         assertThat(read(reader, file, false)).isEqualTo("monday");
         assertThat(reader.meta.fileSystem().getRestoredMillis()).isZero();
-        assertThat(Curvefs.run("backup", backup, "--meta=" + cluster.addresses().get(0))).isZero();
+        assertThat(
+                Curvefs.run("backup", backup, "--no-auth", "--meta=" + cluster.addresses().get(0)))
+            .isZero();
 
         List<Long> restores = new ArrayList<>();
         for (String day : List.of("friday", "sunday")) {

@@ -22,6 +22,7 @@ import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.ServerBalance;
+import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcMethod;
@@ -68,7 +69,7 @@ class BalanceCommandTest {
   private static int balance(String... arguments) {
     Stream<String> command = Stream.concat(Stream.of("balance"), Stream.of(arguments));
     return Curvefs.run(
-        Stream.concat(command, Stream.of("--meta", servers())).toArray(String[]::new));
+        Stream.concat(command, Stream.of("--no-auth", "--meta", servers())).toArray(String[]::new));
   }
 
   @Test
@@ -76,10 +77,12 @@ class BalanceCommandTest {
     ServerId first = new ServerId(1);
     cluster.server(first).transferLeadership();
     cluster.stop(first);
-    assertThat(Curvefs.run("cluster", "--meta", servers())).as("one is down").isEqualTo(1);
+    assertThat(Curvefs.run("cluster", "--no-auth", "--meta", servers()))
+        .as("one is down")
+        .isEqualTo(1);
     cluster.start(first);
 
-    while (Curvefs.run("cluster", "--meta", servers()) != 0) {
+    while (Curvefs.run("cluster", "--no-auth", "--meta", servers()) != 0) {
       Thread.sleep(100); // a server that takes a second to respond is reported as down
     }
     assertThat(balance("status")).isZero();
@@ -194,13 +197,13 @@ class BalanceCommandTest {
         Thread.sleep(100);
       }
 
-      assertThat(Curvefs.run("balance", "split", "1", "--meta", meta)).isZero();
+      assertThat(Curvefs.run("balance", "split", "1", "--no-auth", "--meta", meta)).isZero();
 
       BalanceReply after = single.coordinate(show).getBalance();
       assertThat(after.getGroupsList()).map(GroupBalance::getGroup).containsExactly(0, 2, 3);
       assertThat(after.getHistoryList()).map(BalanceStep::getKind).contains(BalanceStep.Kind.SPLIT);
-      assertThat(Curvefs.run("balance", "split", "9", "--meta", meta)).isEqualTo(1);
-      assertThat(Curvefs.run("balance", "split", "0", "--meta", meta)).isEqualTo(1);
+      assertThat(Curvefs.run("balance", "split", "9", "--no-auth", "--meta", meta)).isEqualTo(1);
+      assertThat(Curvefs.run("balance", "split", "0", "--no-auth", "--meta", meta)).isEqualTo(1);
     }
   }
 
@@ -221,7 +224,7 @@ class BalanceCommandTest {
 
       String meta =
           grown.addresses().stream().map(HostPort::toString).collect(Collectors.joining(","));
-      int exit = Curvefs.run("balance", "run", "--wait", "--meta", meta);
+      int exit = Curvefs.run("balance", "run", "--wait", "--no-auth", "--meta", meta);
 
       BalanceReply after = grown.coordinate(show).getBalance();
       assertThat(after.getGroupsList()).hasSize(17);
@@ -268,7 +271,7 @@ class BalanceCommandTest {
 
   /** As it says itself. */
   private static List<Integer> ledBy(ServerId server) {
-    try (RpcClient rpc = new RpcClient(1)) {
+    try (RpcClient rpc = new RpcClient(1, ClientCredentials.none())) {
       return rpc
           .call(
               cluster.addresses().get(server.value() - 1),

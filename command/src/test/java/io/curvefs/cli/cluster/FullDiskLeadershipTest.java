@@ -15,6 +15,7 @@ import io.curvefs.metaserver.server.ServerEnvironment;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.HelloReply;
+import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.testing.FreePorts;
 import io.micrometer.core.instrument.Gauge;
@@ -55,7 +56,7 @@ class FullDiskLeadershipTest {
     for (int id = 1; id <= 3; id++) {
       peers.put(new ServerId(id), new HostPort("127.0.0.1", FreePorts.pair()));
     }
-    client = new AdminClient(List.copyOf(peers.values()));
+    client = new AdminClient(List.copyOf(peers.values()), ClientCredentials.none());
     for (int id = 1; id <= 3; id++) {
       start(id, directory.resolve("server-" + id));
     }

@@ -83,6 +83,7 @@ class NewClusterSettingsTest {
             .execute(
                 "train",
                 "--meta=" + address,
+                "--no-auth",
                 "--bucket=data",
                 "--endpoint=http://" + address,
                 "--region=us-east-1",

@@ -108,7 +108,7 @@ public abstract class InspectionFixture {
 
   private static final class Connecting extends MetaServerRequestCommand {
     Connecting() {
-      new CommandLine(this).parseArgs("--meta", servers());
+      new CommandLine(this).parseArgs("--meta", servers(), "--no-auth");
     }
 
     @Override
@@ -157,7 +157,7 @@ public abstract class InspectionFixture {
     System.setOut(ofThisThread(printed, out));
     System.setErr(ofThisThread(complained, err));
     try {
-      int exit = Curvefs.run(Stream.of(arguments).map(String::valueOf).toArray(String[]::new));
+      int exit = Curvefs.run(withNoAuth(arguments));
       return new Said(
           exit,
           printed.toString(StandardCharsets.UTF_8),
@@ -166,6 +166,15 @@ public abstract class InspectionFixture {
       System.setOut(out);
       System.setErr(err);
     }
+  }
+
+  /** The clusters of unit tests have no authentication, and this user may have tokens of others. */
+  private static String[] withNoAuth(Object... arguments) {
+    return Stream.of(arguments)
+        .map(String::valueOf)
+        .flatMap(
+            word -> word.matches("--meta(=.*)?") ? Stream.of("--no-auth", word) : Stream.of(word))
+        .toArray(String[]::new);
   }
 
   /** Servers log meanwhile. */

@@ -305,7 +305,9 @@ class PermissionMatrixTest {
     for (String copy : List.of(Cell.ACTUAL, Cell.EXPECTED)) {
       curvefs("clone", mount.path("template"), forRoot.resolve(copy)).ok();
     }
-    assertThat(user.run(List.of("curvefs", "fs", "list")).out()).contains("no token found");
+    assertThat(user.run(List.of("curvefs", "fs", "list")).out())
+        .contains("no token found", "Ask your administrator")
+        .doesNotContain("token create");
     Set<String> listable = names(user.sh("ls -R " + forUser.resolve(Cell.ACTUAL)).out());
     Map<PermissionTree, Cell> cells = new HashMap<>();
     trees.forEach(tree -> cells.put(tree, new Cell(user, tree, forRoot, forUser, variables)));

@@ -134,7 +134,7 @@ class AuthenticationTest {
         assertThat(result.out()).as(command).isEmpty();
         assertThat(result.oneLineError())
             .as(command)
-            .contains("authentication required", "'curvefs cluster token create'");
+            .contains("authentication required", "'curvefs cluster token create --fs ", "-m 600");
       }
       assertThat(cluster.unmounted("train").tryMount().oneLineError())
           .contains("authentication required", "/etc/curvefs/tokens");
@@ -146,12 +146,15 @@ class AuthenticationTest {
   void an_open_cluster_is_closed_while_a_program_writes() throws Exception {
     try (Cluster cluster = new Cluster(3, List.of("--no-auth"));
         RpcClient stranger = new RpcClient(1, ClientCredentials.none())) {
-      cluster.createFileSystem("train");
-      Mount mount = cluster.mount("train");
+      cluster.createFileSystem("train", "--no-auth");
+      Mount mount = cluster.mount("train", "noauth");
       assertThat(cluster.metaserver(1).log())
           .contains("authentication is disabled", "'curvefs cluster enable-auth'");
       String before =
-          json(cluster.run(List.of("clients", "--json"))).get(0).get("session").asString();
+          json(cluster.run(List.of("clients", "--json", "--no-auth")))
+              .get(0)
+              .get("session")
+              .asString();
       Path stop = directory.resolve("stop");
       FutureTask<String> work =
           new FutureTask<>(
@@ -164,7 +167,7 @@ class AuthenticationTest {
       new Thread(work).start();
 
       try {
-        assertThat(cluster.members("enable-auth").ok().out())
+        assertThat(cluster.members("enable-auth", "--no-auth").ok().out())
             .contains("authentication is enabled.");
         cluster.metaserver(1).stop(); // the other two must hear each other, and the mount
         Shell.bash(mount.root(), "mkdir after; echo after > after/f");

@@ -304,7 +304,7 @@ class StoredDataCompatibilityTest {
             "mount_wait=120",
             "cache_dir=" + work.resolve("cache"),
             "log_file=" + work.resolve(name + ".log"),
-            hasTokens ? List.of("token_file=" + ROOT.resolve(name + ".token")) : List.of(),
+            hasTokens ? List.of("token_file=" + ROOT.resolve(name + ".token")) : List.of("noauth"),
             List.of(more));
     Shell.run(Checkout.MOUNT, META + "/" + name, root, "-o", String.join(",", options)).ok();
     return root;
@@ -319,7 +319,8 @@ class StoredDataCompatibilityTest {
   }
 
   private String asAdmin(String... command) {
-    List<?> token = hasTokens ? List.of("--token-file", ROOT.resolve("admin.token")) : List.of();
+    List<?> token =
+        hasTokens ? List.of("--token-file", ROOT.resolve("admin.token")) : List.of("--no-auth");
     return curvefs(line(List.of(command), "--meta", META, token).toArray()).ok().out();
   }
 }

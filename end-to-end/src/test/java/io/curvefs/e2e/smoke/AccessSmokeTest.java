@@ -41,9 +41,9 @@ class AccessSmokeTest {
   @BeforeAll
   static void start() {
     cluster = new Cluster(1, List.of("--no-auth", "--groups", "1"));
-    cluster.createFileSystem(Storage.BUCKET, "train");
+    cluster.createFileSystem(Storage.BUCKET, "train", "--no-auth");
     tokens = cluster.directory().resolve("tokens");
-    mount = cluster.mount("train");
+    mount = cluster.mount("train", "noauth");
   }
 
   @AfterAll
@@ -57,7 +57,7 @@ class AccessSmokeTest {
   void a_running_mount_gets_a_token_when_authentication_is_enabled() {
     assertThat(client().has("token_id")).isFalse();
 
-    cluster.members("enable-auth").ok();
+    cluster.members("enable-auth", "--no-auth").ok();
 
     assertThat(client().get("mount_point").asString()).isEqualTo(mount.root().toString());
     assertThat(client().has("token_id")).isTrue();
@@ -96,6 +96,30 @@ class AccessSmokeTest {
 
   @Test
   @Order(3)
+  void a_token_is_created_only_with_a_scope_and_a_file_that_can_take_it() throws IOException {
+    String before = cluster.members("token", "list").ok().out();
+    assertThat(cluster.members("token", "create").oneLineError()).contains("--fs NAME", "--admin");
+    assertThat(cluster.members("token", "create", "--admin", "--read-only").oneLineError())
+        .contains("leave out --admin");
+    Path file = Files.writeString(cluster.directory().resolve("output"), "# kept");
+    for (Path unusable : List.of(cluster.directory(), file.resolve("below"))) {
+      assertThat(cluster.members("token", "create", "--admin", "--output", unusable).oneLineError())
+          .contains(unusable.toString());
+    }
+    assertThat(cluster.members("token", "list").ok().out()).isEqualTo(before);
+
+    Shell.run("chmod", "664", file).ok();
+    assertThat(cluster.members("token", "create", "--admin", "--output", file).ok().out())
+        .contains("saved in " + file)
+        .doesNotContain("curvefs1_");
+
+    assertThat(Shell.run("stat", "-c", "%a", file).ok().out()).isEqualTo("600\n");
+    assertThat(file).content().startsWith("# kept\n");
+    cluster.members("token", "list", "--token-file", file).ok();
+  }
+
+  @Test
+  @Order(4)
   @Covers("cluster rotate-key")
   void a_mount_works_through_a_key_rotation_that_retires_its_first_token() throws IOException {
     mount.unmount();
@@ -130,7 +154,7 @@ class AccessSmokeTest {
 
   private static JsonNode client() {
     return JsonMapper.shared()
-        .readTree(cluster.run(List.of("clients", "--json")).ok().out())
+        .readTree(cluster.run(List.of("clients", "--json", "--no-auth")).ok().out())
         .get(0);
   }
 }

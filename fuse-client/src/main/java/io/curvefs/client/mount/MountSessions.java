@@ -14,6 +14,8 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Session;
+import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.Network;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.Sites;
@@ -64,7 +66,10 @@ final class MountSessions {
       clusters.recordCluster(spec.servers(), meta.cluster());
       return meta;
     } catch (ErrorCodeException e) {
-      throw clusters.explain(e, spec.servers());
+      throw clusters.explain(
+          e,
+          spec.servers(),
+          ClientCredentials.of(metaOptions.tokensOrDefault(), spec.fileSystem()));
     }
   }
 
@@ -74,7 +79,8 @@ final class MountSessions {
    *
    * @return the UUID of the file system
    */
-  static FileSystem rehearse(MountSourceAddress spec, Path mountPoint, MountOptions options)
+  static FileSystem rehearse(
+      MountSourceAddress spec, Path mountPoint, MountOptions options, TokenSource tokens)
       throws IOException {
     MountPointOperations.requireOutside(mountPoint, options);
     try (MetaClient meta =
@@ -82,7 +88,7 @@ final class MountSessions {
             spec,
             mountPoint,
             options,
-            options.meta(),
+            options.meta().with(tokens),
             new SimpleMeterRegistry(),
             MountState.inMemory())) {
       FileSystem fileSystem = meta.fileSystem();
@@ -92,6 +98,17 @@ final class MountSessions {
       }
       return fileSystem;
     }
+  }
+
+  /**
+   * Returns the tokens of a worker that continues a mount, which must keep working as it started. A
+   * mount of a cluster without authentication therefore needs no {@code noauth} when its host has
+   * gained tokens, and a mount that has authenticated never accepts such a cluster.
+   */
+  static TokenSource successorTokens(TokenSource tokens, boolean hasAuthenticated) {
+    return tokens
+        .allowingExposedFiles()
+        .allowingNoAuth(!hasAuthenticated && (tokens.allowsNoAuth() || !tokens.isExplicit()));
   }
 
   static void requireSite(FileSystem fileSystem, MountOptions options) throws ErrorCodeException {

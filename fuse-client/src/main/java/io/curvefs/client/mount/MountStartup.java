@@ -243,11 +243,11 @@ public final class MountStartup {
     MountState state = succession.state();
     RetainedFiles files = new RetainedFiles(state, succession.isRestart());
     S3SettingsFiles.byProperty().forEach(files::provide);
-    TokenSource tokens =
-        new RetainedTokens(
-            Objects.requireNonNullElse(options.meta().tokens(), TokenSource.of(null)),
-            spec.fileSystem(),
-            files);
+    TokenSource source = options.meta().tokensOrDefault();
+    if (inherited != null) {
+      source = MountSessions.successorTokens(source, state.hasAuthenticated());
+    }
+    TokenSource tokens = new RetainedTokens(source, spec.fileSystem(), files);
     return resources.add(
         MountSessions.connect(
             spec, mountPoint, options, options.meta().with(tokens), registry, state));

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.runtime.auth.AccessToken;
 import io.curvefs.runtime.auth.TokenSource;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -86,5 +87,15 @@ final class RetainedTokens implements TokenSource {
   @Override
   public boolean isExplicit() {
     return source.isExplicit();
+  }
+
+  @Override
+  public List<Path> exposedFiles() {
+    return source.exposedFiles();
+  }
+
+  @Override
+  public boolean allowsNoAuth() {
+    return source.allowsNoAuth();
   }
 }

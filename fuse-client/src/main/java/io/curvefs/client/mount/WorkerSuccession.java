@@ -15,6 +15,7 @@ import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.runtime.auth.TokenSource;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -92,7 +93,7 @@ public final class WorkerSuccession {
       MountSourceAddress spec,
       Path mountPoint,
       MountOptions options,
-      Runnable progress)
+      MountStartup.StartupListener listener)
       throws IOException {
     if (supervisor == null) {
       throw new IOException("--take-over needs access to /dev/fuse, and excludes option norestart");
@@ -101,10 +102,16 @@ public final class WorkerSuccession {
         MountTable.at(mountPoint)
             .filter(mounted -> mounted.isCurveFs() && mounted.isRootMount())
             .orElseThrow(() -> new IOException(mountPoint + " is not a CurveFS mount point"));
-    FileSystem fileSystem = MountSessions.rehearse(spec, entry.point(), options);
-    progress.run();
     MountControlClient mount = MountControlClient.containing(entry.point());
     mount.requireSupportedRelease();
+    boolean isAuthenticated = mount.isAuthenticated();
+    TokenSource tokens = options.meta().tokensOrDefault();
+    tokens.exposedFiles().stream().map(TokenSource::describeExposed).forEach(listener::warning);
+    FileSystem fileSystem =
+        MountSessions.rehearse(
+            spec, entry.point(), options, MountSessions.successorTokens(tokens, isAuthenticated));
+    Runnable progress = listener::onProgress;
+    progress.run();
     HandoverReceiver receiver = new HandoverReceiver(mount);
     MountState.requireNoRetiredRecords(receiver.stateFile().path());
     receiver.identity().requireFileSystem(fileSystem.getUuid());
@@ -125,7 +132,11 @@ public final class WorkerSuccession {
     }
     supervisor.reportStopping();
     receiver.stopPredecessor(progress);
-    return inherit(supervisor, file, receiver);
+    WorkerSuccession succession = inherit(supervisor, file, receiver);
+    if (isAuthenticated) {
+      succession.state.markAuthenticated();
+    }
+    return succession;
   }
 
   private static WorkerSuccession inherit(

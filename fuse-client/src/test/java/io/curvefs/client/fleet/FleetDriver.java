@@ -102,7 +102,8 @@ public final class FleetDriver {
     this.options = MountOptions.parse(mountOptions, true, Path.of("/")).meta();
     this.firstHost = firstHost;
     this.hostCount = hostCount;
-    MetaClient meta = connect("observer", MetaOptions.DEFAULTS, Network.TCP);
+    MetaClient meta =
+        connect("observer", MetaOptions.DEFAULTS.with(options.tokensOrDefault()), Network.TCP);
     this.observerMeta = meta;
     this.observer = new NamespaceClient(observerMeta, MetaOptions.DEFAULTS);
     this.objects =

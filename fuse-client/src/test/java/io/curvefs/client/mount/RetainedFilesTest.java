@@ -95,6 +95,26 @@ class RetainedFilesTest {
   }
 
   @Test
+  void a_successor_accepts_a_cluster_without_authentication_only_if_its_mount_did() {
+    TokenSource keyring = new TokenSource.Keyring(List.of(directory));
+    TokenSource named = TokenSource.of(directory.resolve("tokens"));
+    assertThat(successorAllowsNoAuth(keyring)).isTrue();
+    assertThat(successorAllowsNoAuth(named.allowingNoAuth(true))).isTrue();
+    assertThat(successorAllowsNoAuth(named)).isFalse();
+
+    state.markAuthenticated();
+
+    assertThat(successorAllowsNoAuth(keyring)).isFalse();
+    assertThat(successorAllowsNoAuth(keyring.allowingNoAuth(true))).isFalse();
+  }
+
+  private boolean successorAllowsNoAuth(TokenSource source) {
+    RetainedFiles files = restart();
+    TokenSource tokens = MountSessions.successorTokens(source, state.hasAuthenticated());
+    return new RetainedTokens(tokens, "fs", files).allowsNoAuth();
+  }
+
+  @Test
   void only_a_token_for_the_same_cluster_and_file_system_replaces_a_retained_one()
       throws IOException {
     TokenSource keyring = new TokenSource.Keyring(List.of(directory));

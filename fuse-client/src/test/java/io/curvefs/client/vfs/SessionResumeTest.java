@@ -36,6 +36,7 @@ import io.curvefs.proto.MutateRequest.KindCase;
 import io.curvefs.proto.Quota;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetXattr;
+import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcMethod;
 import java.io.IOException;
@@ -186,7 +187,7 @@ class SessionResumeTest {
 
   /** Delivers a dead worker's request late. */
   private static void deliver(MutateRequest request) {
-    try (RpcClient rpc = new RpcClient(1)) {
+    try (RpcClient rpc = new RpcClient(1, ClientCredentials.none())) {
       rpc.call(
               cluster.addresses().get(0),
               RpcMethod.MUTATE,

@@ -229,13 +229,20 @@ public record ClusterKeyBootstrap(
     for (Map.Entry<HostPort, ErrorCodeException> failure : failures.entrySet()) {
       ErrorCodeException e = failure.getValue();
       if (RpcErrors.isAuthFailure(e) || e.errorCode() == ErrorCode.NOT_GRANTED) {
+        TokenSource tokens = TokenSource.of(config.access().tokenFile());
         if (isFounder()) {
-          return Optional.of(tokenCopyStep(failure.getKey()));
+          return tokens.exposedFiles().stream()
+              .map(TokenSource::describeExposed)
+              .findFirst()
+              .or(() -> Optional.of(tokenCopyStep(failure.getKey())));
         }
         throw new IOException(
             ("this metaserver needs an admin token in --token-file; 'curvefs cluster token create"
                     + " --admin' on a running one prints it (%s)")
-                .formatted(e.getMessage()),
+                .formatted(
+                    e.errorCode() == ErrorCode.NO_TOKEN // its advice is for hosts that mount
+                        ? "no token found in " + tokens.location()
+                        : e.getMessage()),
             e);
       }
     }

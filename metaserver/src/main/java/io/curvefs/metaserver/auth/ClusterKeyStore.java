@@ -344,8 +344,7 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
 
   private static ErrorCodeException refusal(String why) {
     return new ErrorCodeException(
-        ErrorCode.BAD_TOKEN,
-        why + ": an admin can create a new one with 'curvefs cluster token create'");
+        ErrorCode.BAD_TOKEN, why + ": ask your administrator to replace it");
   }
 
   @Override

@@ -61,8 +61,7 @@ public record RequestAuthorizer(
 
   static ErrorCodeException authenticationRequired() {
     return new ErrorCodeException(
-        ErrorCode.NO_TOKEN,
-        "authentication required: create a token ('curvefs cluster token create')");
+        ErrorCode.NO_TOKEN, "authentication required: ask your administrator");
   }
 
   private static ErrorCodeException readOnlyError(Grant grant) {

@@ -260,7 +260,7 @@ class RequestAuthorizerTest {
                 assertThatThrownBy(
                         () -> servers.call(servers.client(token), 1, RpcMethod.HELLO, HELLO))
                     .hasMessageContaining(why)
-                    .hasMessageContaining("'curvefs cluster token create'"));
+                    .hasMessageContaining("ask your administrator"));
   }
 
   @Test

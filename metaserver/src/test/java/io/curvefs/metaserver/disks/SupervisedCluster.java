@@ -46,6 +46,7 @@ import io.curvefs.proto.Session;
 import io.curvefs.proto.Target;
 import io.curvefs.proto.Volume;
 import io.curvefs.proto.VolumeStorage;
+import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
@@ -113,7 +114,7 @@ final class SupervisedCluster implements AutoCloseable {
   private final Map<Integer, Running> running = new TreeMap<>();
   private final List<String> exits = new ArrayList<>();
   private final List<String> acknowledged;
-  private final RpcClient rpc = new RpcClient(1);
+  private final RpcClient rpc = new RpcClient(1, ClientCredentials.none());
   private final ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
   private final LeaderClient leaders;
   private String lastFailure = "none";

@@ -14,6 +14,7 @@ import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.ServerInfo;
+import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcClient;
@@ -59,7 +60,7 @@ class EmptyReplicaGuardTest {
     log.addAppender(lines);
     ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
     try (DataDirectory directory = DataDirectory.open(config, Scheduler.SYSTEM.random());
-        RpcClient rpc = new RpcClient(1)) {
+        RpcClient rpc = new RpcClient(1, ClientCredentials.none())) {
       directory.markHostedUpTo(1);
       EmptyReplicaGuard rejoining =
           new EmptyReplicaGuard(

@@ -18,6 +18,7 @@ import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.RemoveServer;
 import io.curvefs.proto.Routing;
+import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
@@ -53,7 +54,7 @@ class MembersTest {
   private final Map<Integer, HostPort> addresses = new TreeMap<>();
   private final Map<Integer, MetaServer> running = new TreeMap<>();
   private final BlockingQueue<String> ended = new LinkedBlockingQueue<>();
-  private final RpcClient rpc = new RpcClient(1);
+  private final RpcClient rpc = new RpcClient(1, ClientCredentials.none());
   private final ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
 
   @AfterEach

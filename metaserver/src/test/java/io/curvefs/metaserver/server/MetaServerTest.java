@@ -13,6 +13,7 @@ import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.metrics.MeterValues;
+import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcClient;
@@ -259,7 +260,7 @@ class MetaServerTest {
     List<HostPort> dead = List.of(address());
     ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
     try (DataDirectory data = DataDirectory.open(alone(1), Scheduler.SYSTEM.random());
-        RpcClient rpc = new RpcClient(1)) {
+        RpcClient rpc = new RpcClient(1, ClientCredentials.none())) {
       LeaderClient leaders = new LeaderClient(rpc, group -> dead, timer);
       EmptyReplicaGuard rejoining =
           new EmptyReplicaGuard(ServerInfo::getDefaultInstance, data, rpc, leaders);

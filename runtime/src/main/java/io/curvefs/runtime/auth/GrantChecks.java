@@ -59,8 +59,8 @@ public final class GrantChecks {
             : "file system '" + grant.getFileSystemName() + "'";
     return new ErrorCodeException(
         ErrorCode.NOT_GRANTED,
-        ("permission denied: %s is only for %s %s; an admin can create another with"
-                + " 'curvefs cluster token create'")
+        ("permission denied: %s is only for %s %s; ask your administrator, or run this on"
+                + " a metaserver host if you are one")
             .formatted(name(grant), grant.getReadOnly() ? "reading" : "using", what));
   }
 }

@@ -45,12 +45,44 @@ public interface TokenSource {
   /** Describes the source for messages. */
   String location();
 
-  /**
-   * Whether the tokens were specified explicitly. If so, the client rejects a server that none of
-   * them matches.
-   */
+  /** Whether the tokens were named for this process, rather than found in the default places. */
   default boolean isExplicit() {
     return true;
+  }
+
+  /**
+   * Lists the token files in default places that every user of this host can read. A client does
+   * not start while there is one.
+   */
+  default List<Path> exposedFiles() {
+    return List.of();
+  }
+
+  /** Whether a client may talk to a server without the cluster key although it has tokens. */
+  default boolean allowsNoAuth() {
+    return false;
+  }
+
+  /** Returns the same tokens with the given answer to {@link #allowsNoAuth}. */
+  default TokenSource allowingNoAuth(boolean isAllowed) {
+    return isAllowed == allowsNoAuth() ? this : new RelaxedTokenSource(this, isAllowed, false);
+  }
+
+  /** Returns the same tokens for a client that must start in spite of {@link #exposedFiles}. */
+  default TokenSource allowingExposedFiles() {
+    return new RelaxedTokenSource(this, allowsNoAuth(), true);
+  }
+
+  /** Describes one of the {@link #exposedFiles}, and the fix. */
+  static String describeExposed(Path file) {
+    return ("every user of this host can read the token file %s: its owner must run 'chmod 600"
+            + " %s', and an administrator should replace its tokens")
+        .formatted(file, file);
+  }
+
+  /** Returns a source that has no tokens. */
+  static TokenSource none() {
+    return new Keyring(List.of());
   }
 
   /**
@@ -102,14 +134,11 @@ public interface TokenSource {
     public List<AccessToken> read() throws IOException {
       ParsedTokens parsed = ParsedTokens.parse(text, location);
       if (!parsed.errors().isEmpty()) {
-        throw new IOException(
-            parsed.errors().get(0)
-                + ": copy the whole line that 'curvefs cluster token create' prints");
+        throw new IOException(parsed.errors().get(0) + ": copy the token's whole line");
       }
       List<AccessToken> tokens = parsed.tokens();
       if (tokens.isEmpty()) {
-        throw new IOException(
-            "no token in " + location + ": 'curvefs cluster token create' prints one");
+        throw new IOException("no token in " + location + ": ask your administrator");
       }
       return tokens;
     }
@@ -164,6 +193,13 @@ public interface TokenSource {
     @Override
     public List<String> skippedLines() {
       return files().stream().flatMap(file -> parse(file).errors().stream()).toList();
+    }
+
+    @Override
+    public List<Path> exposedFiles() {
+      return files().stream()
+          .filter(file -> LocalFiles.isWorldReadable(file) && !readValid(file).isEmpty())
+          .toList();
     }
 
     private List<Path> files() {

@@ -126,6 +126,24 @@ public final class LocalFiles {
     }
   }
 
+  /**
+   * Whether the modes of a file and of all directories above it let every user read it. Follows
+   * symbolic links. False if the file is missing or out of this user's reach.
+   */
+  public static boolean isWorldReadable(Path file) {
+    try {
+      Path real = file.toRealPath();
+      for (Path above = real.getParent(); above != null; above = above.getParent()) {
+        if (!Files.getPosixFilePermissions(above).contains(PosixFilePermission.OTHERS_EXECUTE)) {
+          return false;
+        }
+      }
+      return Files.getPosixFilePermissions(real).contains(PosixFilePermission.OTHERS_READ);
+    } catch (IOException e) {
+      return false;
+    }
+  }
+
   /** Locks a file until its channel is closed. False if this or another process holds the lock. */
   public static boolean tryLock(FileChannel channel) throws IOException {
     try {

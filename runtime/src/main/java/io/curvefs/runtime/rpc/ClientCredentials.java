@@ -8,6 +8,7 @@ import io.curvefs.proto.Grant;
 import io.curvefs.runtime.auth.AccessToken;
 import io.curvefs.runtime.auth.TokenSource;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.util.Comparator;
 import java.util.List;
 import java.util.stream.Stream;
@@ -16,14 +17,18 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Holds a client's tokens and selects the ones to present to a server. Once the client has
- * authenticated with a cluster, it connects only to that cluster and only over TLS. It moves on to
- * a rotated key of that cluster when it finds a token for that key, and never back. Thread-safe.
+ * Holds a client's tokens and selects the ones to present to a server. A client that has any token
+ * talks only to servers that have the key of one, unless its source {@linkplain
+ * TokenSource#allowsNoAuth allows others}. Once it has authenticated with a cluster, it connects
+ * only to that cluster and only over TLS. It moves on to a rotated key of that cluster when it
+ * finds a token for that key, and never back. Thread-safe.
  */
 public final class ClientCredentials {
   private static final Logger log = LoggerFactory.getLogger(ClientCredentials.class);
   private static final int PRESENTED_TOKENS_MAX = 16;
   private static final int REPORTED_LINES_MAX = 3;
+  private static final String NO_AUTH_ADVICE =
+      "If you know that this cluster has no authentication, give --no-auth, or -o noauth to a mount";
 
   /** Null for {@link #anonymous} credentials. */
   private final @Nullable TokenSource source;
@@ -34,19 +39,14 @@ public final class ClientCredentials {
   private volatile List<String> skippedLines = List.of();
   private volatile boolean isLoaded;
 
+  /** Whether the tokens have been loaded once. A running client tolerates exposed token files. */
+  private volatile boolean hasStarted;
+
   /** A token obtained from the cluster itself. */
   private volatile @Nullable AccessToken adoptedToken;
 
   /** The fingerprint of the only key that servers may present; null until the client is bound. */
   private volatile @Nullable ByteString cluster;
-
-  /** How a connection is established. */
-  enum ConnectMode {
-    PLAIN,
-    /** Plaintext, unless the server responds that it requires authentication. */
-    KNOCK,
-    TLS
-  }
 
   private ClientCredentials(@Nullable TokenSource source, String fileSystem) {
     this.source = source;
@@ -70,7 +70,7 @@ public final class ClientCredentials {
 
   /** Returns credentials that have no tokens until one is set with {@link #adopt}. */
   public static ClientCredentials none() {
-    return of(new TokenSource.Keyring(List.of()), "");
+    return of(TokenSource.none(), "");
   }
 
   /**
@@ -103,9 +103,14 @@ public final class ClientCredentials {
       return;
     }
     try {
+      List<Path> exposed = source == null || hasStarted ? List.of() : source.exposedFiles();
+      if (!exposed.isEmpty()) {
+        throw new IOException(TokenSource.describeExposed(exposed.get(0)));
+      }
       loadedTokens = source == null ? List.of() : source.read();
       skippedLines = source == null ? List.of() : source.skippedLines();
       followRotation();
+      hasStarted = true;
       isLoaded = true;
     } catch (IOException e) {
       throw new ErrorCodeException(ErrorCode.BAD_TOKEN, String.valueOf(e.getMessage()));
@@ -194,18 +199,14 @@ public final class ClientCredentials {
   }
 
   /**
-   * Chooses how to connect. A token found in the keyring enforces TLS for the addresses that it
-   * lists, except on loopback, where a man in the middle is impossible and clusters are often
-   * recreated.
+   * Whether a new connection must use TLS and authenticate.
+   *
+   * @param wasRefused whether the server has just refused a request for lack of a token
    */
-  ConnectMode connectMode(HostPort server, boolean isLoopback) {
-    if (source == null
-        || source.isExplicit()
+  boolean requiresTls(boolean wasRefused) {
+    return source == null
         || isBoundToCluster()
-        || (!isLoopback && isListedInToken(server))) {
-      return ConnectMode.TLS;
-    }
-    return hasTokens() ? ConnectMode.KNOCK : ConnectMode.PLAIN;
+        || (hasTokens() && (wasRefused || !source.allowsNoAuth()));
   }
 
   private boolean isListedInToken(HostPort server) {
@@ -287,27 +288,38 @@ public final class ClientCredentials {
     }
     return new ErrorCodeException(
         ErrorCode.UNREACHABLE,
-        ("the metaserver at %s does not use TLS, which the token in %s requires: if"
-                + " authentication is disabled on that cluster, do not use the token")
-            .formatted(server, tokenLocation()));
+        ("the server at %s does not use TLS: check that this is the client port of a metaserver,"
+                + " and that it is not waiting for the other servers of a new cluster")
+            .formatted(server));
   }
 
   private ErrorCodeException wrongClusterError(HostPort server) {
     return new ErrorCodeException(
         ErrorCode.BAD_TOKEN,
-        ("the token in %s belongs to a different cluster than the metaserver at %s:"
-                + " create one for that cluster with 'curvefs cluster token create', or use none"
-                + " if its authentication is disabled. If the token worked before: is the disk of"
-                + " that metaserver's --data-dir mounted, or was the cluster key rotated?")
-            .formatted(tokenLocation(), server));
+        ("the token in %s belongs to a different cluster than the metaserver at %s: check the"
+                + " address, or ask your administrator. If the token worked before: is the disk of"
+                + " that metaserver's --data-dir mounted, was the cluster key rotated, or has"
+                + " another program taken the port? %s")
+            .formatted(tokenLocation(), server, NO_AUTH_ADVICE));
   }
 
+  /** Only root is told how to get a token, because ordinary users are not to have one. */
   ErrorCodeException missingTokenError(HostPort server) {
+    String advice =
+        System.getProperty("user.name").equals("root")
+            ? (" in %s. Administer the cluster on a metaserver host. To let this host use a file"
+                    + " system, run 'curvefs cluster token create --fs %2$s' there, and pipe its"
+                    + " output into 'install -D -m 600 /dev/stdin /etc/curvefs/tokens.d/%2$s' here")
+                .formatted(tokenLocation(), fileSystem.isEmpty() ? "NAME" : fileSystem)
+            : ". Ask your administrator to do this, or use sudo if you are one";
+    // With tokens, the client has not asked whether the server needs one.
+    boolean mayBeOpen = hasTokens() && source != null && !source.allowsNoAuth();
     return new ErrorCodeException(
         ErrorCode.NO_TOKEN,
-        ("authentication required: no token found for the cluster at %s; run 'curvefs"
-                + " cluster token create' on a metaserver host, and put its output into %s")
-            .formatted(server, tokenLocation()));
+        "authentication required: no token found for the cluster at "
+            + server
+            + advice
+            + (mayBeOpen ? ". " + NO_AUTH_ADVICE : ""));
   }
 
   /**

@@ -33,11 +33,6 @@ public final class RpcClient implements RpcTransport {
 
   private record Route(HostPort address, boolean isForHeartbeats) {}
 
-  /** Creates a client that uses this user's tokens. */
-  public RpcClient(int ioThreads) {
-    this(ioThreads, ClientCredentials.ofThisUser());
-  }
-
   public RpcClient(int ioThreads, ClientCredentials credentials) {
     this(ioThreads, credentials, IDLE_TIMEOUT);
   }

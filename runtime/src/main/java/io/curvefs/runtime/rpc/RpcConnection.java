@@ -7,7 +7,6 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.AuthenticateRequest;
 import io.curvefs.proto.ErrorReply;
-import io.curvefs.proto.HelloRequest;
 import io.curvefs.runtime.auth.TlsContext;
 import io.netty.bootstrap.Bootstrap;
 import io.netty.channel.Channel;
@@ -63,6 +62,9 @@ final class RpcConnection {
 
   /** Whether the last attempt to connect succeeded or timed out, rather than being refused. */
   private volatile boolean seemsToRun;
+
+  /** Whether the server has refused a plaintext request since the last attempt to connect. */
+  private final AtomicBoolean wasRefused = new AtomicBoolean();
 
   private volatile boolean hasTriedTls;
   private volatile boolean isAtFirstHandshake;
@@ -187,11 +189,9 @@ final class RpcConnection {
     if (target.isUnresolved()) {
       return CompletableFuture.failedFuture(new UnknownHostException("unknown host"));
     }
-    return switch (credentials.connectMode(address, target.getAddress().isLoopbackAddress())) {
-      case PLAIN -> open(target);
-      case KNOCK -> open(target).thenCompose(channel -> probePlaintext(channel, target));
-      case TLS -> open(target).thenCompose(this::authenticate);
-    };
+    return credentials.requiresTls(wasRefused.getAndSet(false))
+        ? open(target).thenCompose(this::authenticate)
+        : open(target);
   }
 
   private CompletableFuture<ClientChannel> open(InetSocketAddress target) {
@@ -220,20 +220,6 @@ final class RpcConnection {
           }
         });
     return connected;
-  }
-
-  /** Probes the server in plaintext, and reconnects with TLS if it requires authentication. */
-  private CompletableFuture<ClientChannel> probePlaintext(
-      ClientChannel channel, InetSocketAddress target) {
-    return sendSetupRequest(channel, RpcMethod.HELLO, HelloRequest.getDefaultInstance())
-        .thenApply(hello -> channel)
-        .exceptionallyCompose(
-            failure -> {
-              channel.close();
-              return RpcErrors.hasCode(failure, ErrorCode.NO_TOKEN)
-                  ? open(target).thenCompose(this::authenticate)
-                  : setupFailed(failure);
-            });
   }
 
   /** Authenticates the server through TLS, then presents the tokens for its cluster. */
@@ -438,8 +424,9 @@ final class RpcConnection {
       boolean isPlain = !channel.isEncrypted();
       boolean hasTokens = credentials.hasTokens();
       credentials.invalidateTokens();
+      wasRefused.set(isPlain);
       isAuthRejected = true;
-      // if the client has tokens, authentication was enabled after this connection was opened
+      // if the client has tokens, the next attempt presents them
       if (isPlain) {
         return hasTokens
             ? unreachable(refusal)

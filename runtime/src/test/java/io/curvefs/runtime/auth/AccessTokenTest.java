@@ -96,7 +96,7 @@ class AccessTokenTest {
     TokenSource source = new TokenSource.FileSource(file);
     assertThatThrownBy(source::read).hasMessage("no token in " + file + ": there is no such file");
     Files.writeString(file, "\n");
-    assertThatThrownBy(source::read).hasMessageContaining("token create");
+    assertThatThrownBy(source::read).hasMessageContaining("ask your administrator");
     Files.writeString(file, TOKEN.text().substring(0, 60));
     assertThatThrownBy(source::read)
         .hasMessageContaining("truncated")

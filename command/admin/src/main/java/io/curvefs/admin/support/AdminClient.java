@@ -124,7 +124,7 @@ public final class AdminClient implements AutoCloseable {
                   CoordinateReply.class,
                   timeout));
     } catch (ErrorCodeException e) {
-      throw KnownClusters.ofThisUser().explain(e, servers);
+      throw KnownClusters.ofThisUser().explain(e, servers, credentials);
     }
     if (reply.hasRouting()) {
       ProtocolVersion.requireSupported(reply.getRouting());

@@ -11,6 +11,7 @@ import io.curvefs.client.vfs.OpenResult;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.PutVolumesRequest;
 import io.curvefs.proto.Volume;
+import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -28,7 +29,7 @@ class FsckReportTest {
   @Test
   void a_volume_that_has_just_been_expanded_is_sound(@TempDir Path directory) throws IOException {
     try (LocalCluster cluster = LocalCluster.start(directory, 1, 1);
-        AdminClient client = new AdminClient(cluster.addresses())) {
+        AdminClient client = new AdminClient(cluster.addresses(), ClientCredentials.none())) {
       cluster.createVolumeFileSystem(NAME, 4, 65);
       Volume volume;
       try (LocalVolumeMount mount = new LocalVolumeMount(cluster, NAME)) {

@@ -18,6 +18,7 @@ import io.curvefs.localcluster.LoopbackPorts;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.fault.CrashPoint;
 import io.curvefs.runtime.fault.CrashPointFile;
+import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.Network;
@@ -95,7 +96,7 @@ final class CrashTestCluster {
    * @param volumeMib total size of all volumes
    */
   void start(int volumeMib) throws IOException {
-    RpcClient rpc = installation.own(new RpcClient(1));
+    RpcClient rpc = installation.own(new RpcClient(1, ClientCredentials.ofThisUser()));
     for (int id = 1; id <= SERVERS; id++) {
       startServer(id, rpc);
     }

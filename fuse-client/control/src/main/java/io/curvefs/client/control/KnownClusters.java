@@ -6,6 +6,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.runtime.io.HomeDirectory;
+import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcMethod;
@@ -77,11 +78,12 @@ public final class KnownClusters {
    * Adds a hint to a NO_SUCH_FILE_SYSTEM error if a different cluster now responds at these
    * addresses. Returns other errors unchanged.
    */
-  public ErrorCodeException explain(ErrorCodeException refused, List<HostPort> servers) {
+  public ErrorCodeException explain(
+      ErrorCodeException refused, List<HostPort> servers, ClientCredentials credentials) {
     if (refused.errorCode() != ErrorCode.NO_SUCH_FILE_SYSTEM) {
       return refused;
     }
-    return otherCluster(servers)
+    return otherCluster(servers, credentials)
         .map(
             other ->
                 new ErrorCodeException(refused.errorCode(), other + "; " + refused.getMessage()))
@@ -92,8 +94,8 @@ public final class KnownClusters {
    * Returns a message, without a final period, if the servers now belong to a different cluster
    * than the recorded one.
    */
-  public Optional<String> otherCluster(List<HostPort> servers) {
-    try (RpcClient rpc = new RpcClient(1)) {
+  public Optional<String> otherCluster(List<HostPort> servers, ClientCredentials credentials) {
+    try (RpcClient rpc = new RpcClient(1, credentials)) {
       List<String> known = lines();
       for (HostPort server : servers) {
         String before =

@@ -59,6 +59,11 @@ public record MetaOptions(
         null);
   }
 
+  /** Returns {@link #tokens}, or else the current user's. */
+  public TokenSource tokensOrDefault() {
+    return tokens != null ? tokens : TokenSource.of(null);
+  }
+
   public MetaOptions with(TokenSource others) {
     return new MetaOptions(
         attributeTimeout,

@@ -38,6 +38,7 @@ public final class MountState {
   private static final int CRASHES_WORD = 7;
   private static final int UPGRADES_WORD = 8;
   private static final int LOST_DATA_WORD = 9;
+  private static final int AUTHENTICATED_WORD = 10;
 
   /** Why this worker was started. */
   public enum Origin {
@@ -231,6 +232,16 @@ public final class MountState {
   /** Whether any worker of this mount has lost data. */
   public boolean hasLostData() {
     return store.get(0, LOST_DATA_WORD) != 0;
+  }
+
+  /** Records that the cluster has accepted a token of this mount. */
+  public void markAuthenticated() {
+    store.set(0, AUTHENTICATED_WORD, 1);
+  }
+
+  /** Whether any worker of this mount has recorded that it authenticated. */
+  public boolean hasAuthenticated() {
+    return store.get(0, AUTHENTICATED_WORD) != 0;
   }
 
   // ---- records ----

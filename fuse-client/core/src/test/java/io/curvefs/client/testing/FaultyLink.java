@@ -12,6 +12,7 @@ import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Target;
+import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.ConnectionAcceptor;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
@@ -33,7 +34,7 @@ import org.jspecify.annotations.Nullable;
 /** The network between mounts and a cluster of one metaserver, which fails at a chosen request. */
 public final class FaultyLink implements AutoCloseable {
   private final LocalCluster cluster;
-  private final RpcClient rpc = new RpcClient(1);
+  private final RpcClient rpc = new RpcClient(1, ClientCredentials.none());
   private final RpcServer server;
   private volatile boolean down;
   private volatile boolean forgetsSessions;

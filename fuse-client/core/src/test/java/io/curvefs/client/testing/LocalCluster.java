@@ -37,6 +37,8 @@ import io.curvefs.proto.SpaceCheck;
 import io.curvefs.proto.Target;
 import io.curvefs.proto.Volume;
 import io.curvefs.proto.VolumeStorage;
+import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
@@ -98,7 +100,7 @@ public final class LocalCluster implements AutoCloseable {
   private final Map<ServerId, MeterRegistry> metrics =
       new TreeMap<>((a, b) -> a.value() - b.value());
   private final EmbeddedS3Server s3;
-  private final RpcClient rpc = new RpcClient(1);
+  private final RpcClient rpc = new RpcClient(1, ClientCredentials.none());
   private final ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
   private final HastyTime caretakerTime = new HastyTime();
   private int trashSeconds;
@@ -477,7 +479,7 @@ public final class LocalCluster implements AutoCloseable {
         relay == null ? addresses() : List.of(relay),
         fileSystem,
         Session.newBuilder().setHost("test").setMountPoint("/test").build(),
-        options,
+        options.with(TokenSource.none()), // this user may have tokens of other clusters
         LONG,
         Scheduler.SYSTEM,
         network,

@@ -21,6 +21,7 @@ import io.curvefs.proto.ReplicaIntegrity;
 import io.curvefs.proto.ReplicaIntegrity.State;
 import io.curvefs.proto.ServerStatsReply;
 import io.curvefs.proto.ServerStatsRequest;
+import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcMethod;
 import java.io.IOException;
@@ -46,7 +47,7 @@ class DivergedReplicaTest {
   private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
   @TempDir Path directory;
-  private final RpcClient rpc = new RpcClient(1);
+  private final RpcClient rpc = new RpcClient(1, ClientCredentials.none());
   private LocalCluster cluster;
   private InodeId file;
 

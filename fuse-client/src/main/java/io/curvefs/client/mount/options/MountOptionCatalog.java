@@ -32,6 +32,9 @@ final class MountOptionCatalog {
           "none",
           "file with the authentication token, read again if the token is rejected; without"
               + " this option, $CURVEFS_TOKEN is used, then the host's token files");
+  static final MountOptionDefinition<Boolean> NO_AUTH =
+      MOUNTING.toggle(
+          "noauth", "accept a cluster without authentication, although this host has tokens");
   static final MountOptionDefinition<Boolean> ALLOW_OTHER =
       MOUNTING.add(
           "allow_other",

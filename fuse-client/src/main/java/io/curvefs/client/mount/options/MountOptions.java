@@ -162,9 +162,7 @@ public record MountOptions(
                 MountOptionCatalog.META_TIMEOUT.valueIn(given),
                 MountOptionCatalog.KNOWN_FILES.valueIn(given, HeapDefaults.knownFiles()),
                 !isOn(MountOptionCatalog.NO_LEASES, given),
-                MountOptionCatalog.TOKEN_FILE.isSetIn(given)
-                    ? TokenSource.of(MountOptionCatalog.TOKEN_FILE.valueIn(given))
-                    : null),
+                tokens(given)),
             MountOptionCatalog.S3_TIMEOUT.valueIn(given),
             MountOptionCatalog.MOUNT_WAIT.valueIn(given),
             MountOptionCatalog.THREADS.valueIn(given),
@@ -188,6 +186,14 @@ public record MountOptions(
       }
     }
     return options;
+  }
+
+  private static TokenSource tokens(Map<String, String> given) {
+    Path file =
+        MountOptionCatalog.TOKEN_FILE.isSetIn(given)
+            ? MountOptionCatalog.TOKEN_FILE.valueIn(given)
+            : null;
+    return TokenSource.of(file).allowingNoAuth(isOn(MountOptionCatalog.NO_AUTH, given));
   }
 
   private static Path cacheDefault(boolean privileged, Path home) {

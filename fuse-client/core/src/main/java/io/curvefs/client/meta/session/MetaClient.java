@@ -20,7 +20,6 @@ import io.curvefs.proto.Routing;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.SiteReads;
 import io.curvefs.proto.WatchSettingsRequest;
-import io.curvefs.runtime.auth.TokenSource;
 import io.curvefs.runtime.concurrent.RunningWork;
 import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.ClusterIdTag;
@@ -37,7 +36,6 @@ import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -117,9 +115,7 @@ public final class MetaClient implements AutoCloseable {
     this.leases = new MetadataReadLeaseTracker(scheduler::bootNanos);
     this.reclaimer = new LockReclaimer(scheduler);
     this.delegationReturns = scheduler.newElasticPool("lock-returns", DELEGATION_THREADS);
-    this.credentials =
-        ClientCredentials.of(
-            Objects.requireNonNullElse(options.tokens(), TokenSource.of(null)), fileSystem);
+    this.credentials = ClientCredentials.of(options.tokensOrDefault(), fileSystem);
     this.rpc = network.connect(IO_THREADS, credentials);
     this.timer = scheduler.newScheduledPool("meta-timer", 1);
     this.routes = new MountRoutingTable(servers);
@@ -256,6 +252,7 @@ public final class MetaClient implements AutoCloseable {
     boolean connected = false;
     try {
       client.sessions.start(Deadline.in(scheduler, connectTimeout), options.operationMax());
+      client.recordAuthentication();
       client.measureClock();
       client.restoredMillis = client.fileSystem().getRestoredMillis();
       if (state.origin() != MountState.Origin.MOUNT) {
@@ -299,7 +296,14 @@ public final class MetaClient implements AutoCloseable {
     return inheritedLocks.take();
   }
 
+  private void recordAuthentication() {
+    if (isAuthenticated()) {
+      state.markAuthenticated();
+    }
+  }
+
   private void onHeartbeat(SessionKeeper.ClientSession session) {
+    recordAuthentication(); // 'cluster enable-auth' gives a running mount its token
     clock.measureIfDue();
     long latest = fileSystem().getRestoredMillis();
     if (latest != restoredMillis) {

@@ -42,6 +42,7 @@ import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetXattr;
 import io.curvefs.proto.SnapshotTree;
 import io.curvefs.proto.TreeStatus;
+import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcMethod;
 import java.io.IOException;
@@ -226,7 +227,7 @@ class SnapshotCreateJobTest {
   }
 
   private void awaitCollection() throws Exception {
-    try (RpcClient rpc = new RpcClient(1)) {
+    try (RpcClient rpc = new RpcClient(1, ClientCredentials.none())) {
       for (int group : other.meta.fileSystem().getPartitionGroupsList()) {
         while (!scan(rpc, group, true).isEmpty()
             || scan(rpc, group, false).stream()
