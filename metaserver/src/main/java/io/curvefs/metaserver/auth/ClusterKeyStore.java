@@ -292,15 +292,19 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
     return Optional.ofNullable(ownToken);
   }
 
+  /** Returns the tokens that an accepted key has signed, whether they are still valid or not. */
+  List<VerifiedGrant> verify(List<SignedGrant> tokens) {
+    AcceptedKeys keys = accepted;
+    return keys == null ? List.of() : tokens.stream().flatMap(keys::verify).toList();
+  }
+
   /**
    * Returns the first valid token.
    *
+   * @param ours the result of {@link #verify}
    * @throws ErrorCodeException BAD_TOKEN with the first token's problem if none is valid
    */
-  VerifiedGrant authenticate(List<SignedGrant> tokens) throws ErrorCodeException {
-    AcceptedKeys keys = accepted;
-    List<VerifiedGrant> ours =
-        keys == null ? List.of() : tokens.stream().flatMap(keys::verify).toList();
+  VerifiedGrant authenticate(List<VerifiedGrant> ours) throws ErrorCodeException {
     if (ours.isEmpty()) {
       throw refusal("the token was not issued by this cluster");
     }
@@ -326,6 +330,11 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
       throw refusal(GrantChecks.name(grant) + problem);
     }
     return standing;
+  }
+
+  /** Whether the key with this fingerprint is still good for anything. */
+  boolean isAccepted(ByteString signer) {
+    return standing(signer) != Standing.REJECTED;
   }
 
   private Standing standing(ByteString signer) {

@@ -28,6 +28,7 @@ import io.curvefs.runtime.rpc.RpcHandler;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.time.HostClock;
 import java.net.InetAddress;
+import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -173,8 +174,15 @@ public record RequestAuthorizer(
           }
           yield authorizeTarget(read.getTarget(), method, request, deadline);
         }
-        case KEEP_OPEN -> // the parts of a shared poll have no file system or session of their own
-            authorizeTarget(((KeepOpenRequest) request).getTarget(), method, request, deadline);
+        case KEEP_OPEN -> { // the parts of a shared poll have no file system or session of their
+          // own
+          KeepOpenRequest report = (KeepOpenRequest) request;
+          if (grant.getReadOnly() && report.getPreviousSession() != 0) {
+            // Nobody knows whose an expired session was, so its files are kept for the full time.
+            report = report.toBuilder().clearPreviousSession().build();
+          }
+          yield authorizeTarget(report.getTarget(), method, report, deadline);
+        }
         case MUTATE -> {
           MutateRequest mutate = (MutateRequest) request;
           boolean locks = mutate.hasSetLock() || mutate.hasReclaimLocks(); // readers take locks too
@@ -205,12 +213,13 @@ public record RequestAuthorizer(
 
     /**
      * Authorizes a request's target: the token must cover both the file system and the session that
-     * the request names.
+     * the request names, and a read-only token must own that session.
      */
     private CompletableFuture<? extends MessageLite> authorizeTarget(
         Target target, RpcMethod method, MessageLite request, Deadline deadline)
         throws ErrorCodeException {
-      Grant grant = caller.getGrant();
+      CallerIdentity sender = caller;
+      Grant grant = sender.getGrant();
       if (!GrantChecks.covers(grant, target.getFileSystem())) {
         throw GrantChecks.permissionDenied(grant);
       }
@@ -219,7 +228,7 @@ public record RequestAuthorizer(
         return delegate.handle(method, request, deadline);
       }
       return heartbeats
-          .findSession(named)
+          .findSession(named, sender)
           .<MessageLite>thenCompose(
               found -> {
                 if (found.isEmpty()) {
@@ -227,8 +236,12 @@ public record RequestAuthorizer(
                       ErrorCode.SESSION_EXPIRED, "session " + named + " has expired");
                 }
                 if (!GrantChecks.mayUse(
-                    grant, found.get().getFileSystem(), found.get().getReadOnly())) {
+                    grant, found.get().fileSystem(), found.get().isReadOnly())) {
                   return RpcErrors.failed(GrantChecks.permissionDenied(grant));
+                }
+                if (found.get().isForeignTo(sender)) {
+                  // retryable: a mount with a new token takes its session over with a heartbeat
+                  return RpcErrors.failed(GrantChecks.foreignSession(ErrorCode.BUSY, grant, named));
                 }
                 session = named;
                 return delegate
@@ -239,10 +252,18 @@ public record RequestAuthorizer(
 
     private CompletableFuture<AuthenticateReply> authenticate(AuthenticateRequest request)
         throws ErrorCodeException {
-      VerifiedGrant verified = keys.authenticate(request.getTokensList());
+      List<VerifiedGrant> presented = keys.verify(request.getTokensList());
+      VerifiedGrant verified = keys.authenticate(presented);
       Grant grant = verified.grant();
       signer = verified.signer();
-      caller = caller.toBuilder().setGrant(grant).build();
+      List<Long> others =
+          presented.stream()
+              .filter(token -> keys.isAccepted(token.signer()))
+              .map(token -> token.grant().getId())
+              .filter(id -> id != grant.getId())
+              .toList();
+      caller =
+          caller.toBuilder().setGrant(grant).clearOtherTokens().addAllOtherTokens(others).build();
       session = 0;
       return CompletableFuture.completedFuture(AuthenticateReply.getDefaultInstance());
     }

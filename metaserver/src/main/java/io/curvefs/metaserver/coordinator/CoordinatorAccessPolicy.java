@@ -53,7 +53,7 @@ final class CoordinatorAccessPolicy {
               && mayUse(grant, tables.session(request.getWatchSettings().getSession()));
       case CONFIRM_SETTINGS ->
           mayChange(grant, request.getConfirmSettings().getFileSystem(), tables);
-      case CLOSE_SESSION -> mayClose(grant, tables.session(request.getCloseSession().getSession()));
+      case CLOSE_SESSION -> mayUse(grant, tables.session(request.getCloseSession().getSession()));
       case PUT_SOURCE ->
           !request.getPutSource().hasUsers()
               && mayChange(grant, request.getPutSource().getFileSystem(), tables);
@@ -125,16 +125,6 @@ final class CoordinatorAccessPolicy {
   /** Whether the token may write to the named file system. */
   private static boolean mayChange(Grant grant, String name, CoordinatorTables tables) {
     return !grant.getReadOnly() && !name.isEmpty() && covers(grant, name, tables);
-  }
-
-  /**
-   * Whether the token may close a session. A read-only token may close only those that it opened.
-   * Heartbeats have no such rule, because a running mount may switch to another token.
-   */
-  private static boolean mayClose(Grant grant, @Nullable Session session) {
-    boolean openedByAnother =
-        session != null && session.getToken() != 0 && session.getToken() != grant.getId();
-    return mayUse(grant, session) && !(grant.getReadOnly() && openedByAnother);
   }
 
   /**

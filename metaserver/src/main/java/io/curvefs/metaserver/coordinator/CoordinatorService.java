@@ -25,6 +25,7 @@ import io.curvefs.metaserver.coordinator.membership.ReplicaMover;
 import io.curvefs.metaserver.coordinator.membership.ServerDrainer;
 import io.curvefs.metaserver.coordinator.membership.ServerJoinLeaveHandler;
 import io.curvefs.metaserver.coordinator.session.SessionExpiryJob;
+import io.curvefs.metaserver.coordinator.session.SessionOwnership;
 import io.curvefs.metaserver.coordinator.session.SessionRequestHandler;
 import io.curvefs.metaserver.coordinator.session.SettingsRequestHandler;
 import io.curvefs.metaserver.coordinator.session.WriteBackEnabler;
@@ -184,12 +185,24 @@ public final class CoordinatorService {
       case OPEN_SESSION ->
           coordinator.read(
               tables -> sessions.open(leaderTerm, tables, request.getOpenSession(), caller));
-      case HEARTBEAT -> sessions.heartbeat(leaderTerm, request.getHeartbeat(), caller);
-      case CLOSE_SESSION -> sessions.close(leaderTerm, request.getCloseSession());
+      case HEARTBEAT -> {
+        ownership(leaderTerm, coordinator.tables())
+            .require(caller, request.getHeartbeat().getSession());
+        yield sessions.heartbeat(leaderTerm, request.getHeartbeat(), caller);
+      }
+      case CLOSE_SESSION -> {
+        ownership(leaderTerm, coordinator.tables())
+            .require(caller, request.getCloseSession().getSession());
+        yield sessions.close(leaderTerm, request.getCloseSession());
+      }
       case SERVER_HEARTBEAT ->
           coordinator.read(
               tables -> handleServerHeartbeat(leaderTerm, tables, request.getServerHeartbeat()));
-      case WATCH_SETTINGS -> settings.watch(leaderTerm, request.getWatchSettings());
+      case WATCH_SETTINGS -> {
+        ownership(leaderTerm, coordinator.tables())
+            .require(caller, request.getWatchSettings().getSession());
+        yield settings.watch(leaderTerm, request.getWatchSettings());
+      }
       case CONFIRM_SETTINGS ->
           coordinator.query(
               tables -> settings.confirm(leaderTerm, tables, request.getConfirmSettings()));
@@ -258,6 +271,10 @@ public final class CoordinatorService {
           RpcErrors.failedWith(
               ErrorCode.BAD_REQUEST, "this metaserver does not support the request");
     };
+  }
+
+  private SessionOwnership ownership(LeaderTerm leaderTerm, CoordinatorTables tables) {
+    return new SessionOwnership(leaderTerm.leases(), tables, coordinator.now().getSeconds());
   }
 
   private CoordinateReply routing(CoordinatorTables tables, GetRouting get, CallerIdentity caller)
@@ -337,16 +354,16 @@ public final class CoordinatorService {
     return coordinator.atOneInstant(tables -> heartbeatResponse(leaderTerm, tables));
   }
 
-  private static CoordinateReply heartbeatResponse(
-      LeaderTerm leaderTerm, CoordinatorTables tables) {
+  private CoordinateReply heartbeatResponse(LeaderTerm leaderTerm, CoordinatorTables tables) {
     List<Session> live = tables.sessions();
+    List<Session> readOnly = live.stream().filter(Session::getReadOnly).toList();
     return KeyRotationHandler.withStatus(
             UnnumberedPeers.withFlags(CoordinateReply.newBuilder()), tables)
         .setRouting(tables.routing())
         .addAllLiveSessions(live.stream().map(Session::getId).toList())
         .addAllSessionFileSystems(live.stream().map(Session::getFileSystem).toList())
-        .addAllReadOnlySessions(
-            live.stream().filter(Session::getReadOnly).map(Session::getId).toList())
+        .addAllReadOnlySessions(readOnly.stream().map(Session::getId).toList())
+        .addAllSessionOwners(readOnly.stream().map(ownership(leaderTerm, tables)::owners).toList())
         .addAllRevokedTokens(TokenService.revoked(tables))
         .addAllFileSystemsInUse(live.stream().map(Session::getFileSystem).distinct().toList())
         .addAllFileSystemTable(tables.fileSystems())

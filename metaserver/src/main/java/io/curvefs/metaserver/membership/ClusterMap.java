@@ -12,7 +12,6 @@ import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.ReplicaMove;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.proto.Session;
 import io.curvefs.proto.VolumeStorage;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
@@ -145,22 +144,9 @@ public final class ClusterMap implements PartitionPlacement {
     return Collections.unmodifiableMap(byId);
   }
 
-  /**
-   * Returns the file system and read-only flag of a session that was live at the last heartbeat.
-   */
-  Optional<Session> session(int id) {
-    return session(id, latest);
-  }
-
-  static Optional<Session> session(int id, CoordinateReply reply) {
-    int at = reply.getLiveSessionsList().indexOf(id);
-    return at < 0
-        ? Optional.empty()
-        : Optional.of(
-            Session.newBuilder()
-                .setFileSystem(reply.getSessionFileSystems(at))
-                .setReadOnly(reply.getReadOnlySessionsList().contains(id))
-                .build());
+  /** Returns a session that was live at the last heartbeat. */
+  Optional<LiveSession> session(int id) {
+    return LiveSession.find(id, latest);
   }
 
   boolean isLive(SessionId session) {

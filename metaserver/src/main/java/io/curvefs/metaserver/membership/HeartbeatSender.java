@@ -11,6 +11,7 @@ import io.curvefs.metaserver.node.DiskSpace;
 import io.curvefs.metaserver.node.RaftNames;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.service.SessionLivenessQuery;
+import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.GroupInfo;
@@ -18,7 +19,6 @@ import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.proto.Session;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.ProtocolVersion;
@@ -325,11 +325,14 @@ public final class HeartbeatSender implements SessionLivenessQuery {
         : refresh().thenApply(refreshed -> map.journals().lostWriters(fileSystem, marks));
   }
 
-  /** Like {@link ClusterMap#session(int)}, with the freshness guarantee of {@link #isLive}. */
-  public CompletableFuture<Optional<Session>> findSession(int session) {
-    Optional<Session> known = map.session(session);
-    return known.isPresent()
+  /**
+   * Like {@link ClusterMap#session(int)}. The response to a fresh heartbeat decides if the session
+   * is unknown or foreign to the caller, because it may be new or have just changed its token.
+   */
+  public CompletableFuture<Optional<LiveSession>> findSession(int session, CallerIdentity caller) {
+    Optional<LiveSession> known = map.session(session);
+    return known.isPresent() && !known.get().isForeignTo(caller)
         ? CompletableFuture.completedFuture(known)
-        : sessionList.get().thenApply(reply -> ClusterMap.session(session, reply));
+        : sessionList.get().thenApply(reply -> LiveSession.find(session, reply));
   }
 }

@@ -7,6 +7,7 @@ import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Descriptors.OneofDescriptor;
 import com.google.protobuf.Message;
 import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.AuthState;
 import io.curvefs.proto.AuthenticateReply;
 import io.curvefs.proto.AuthenticateRequest;
@@ -51,12 +52,12 @@ import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
@@ -350,12 +351,13 @@ class RequestAuthorizerTest {
 
   /** Both have both tokens, in one order each. */
   private static List<RpcClient> hosts(AccessToken one, AccessToken other) {
-    return Stream.of(one.text() + "\n" + other.text(), other.text() + "\n" + one.text())
-        .map(
-            text ->
-                servers.client(
-                    ClientCredentials.of(new TokenSource.TextSource(text, "the test"), "theirs")))
-        .toList();
+    return List.of(hostOf("theirs", one, other), hostOf("theirs", other, one));
+  }
+
+  private static RpcClient hostOf(String fileSystem, AccessToken older, AccessToken newer) {
+    String text = older.text() + "\n" + newer.text();
+    return servers.client(
+        ClientCredentials.of(new TokenSource.TextSource(text, "the test"), fileSystem));
   }
 
   @Test
@@ -452,17 +454,60 @@ class RequestAuthorizerTest {
         .hasMessageContaining("is only for reading everything");
   }
 
-  @Test
-  void a_read_only_token_closes_only_the_sessions_that_it_opened() throws Exception {
-    RpcClient owner = servers.client(token("ours", true));
-    RpcClient other = servers.client(token("ours", true));
-    CoordinateRequest.Builder close =
-        CoordinateRequest.newBuilder()
-            .setCloseSession(
-                CloseSessionRequest.newBuilder().setSession(session(owner, "ours", true)));
+  /** Returns the requests that name a session, and that a read-only token may send for its own. */
+  private static List<Request> ofReader(int session) {
+    List<String> names =
+        List.of(
+            "READ open",
+            "READ get_locks",
+            "MUTATE set_lock",
+            "MUTATE reclaim_locks",
+            "KEEP_OPEN",
+            "KEEP_OPEN shared",
+            "COORDINATE heartbeat");
+    return all(OURS, "ours", session).stream()
+        .filter(one -> names.contains(one.name()))
+        .sorted(Comparator.comparing(one -> names.indexOf(one.name())))
+        .toList();
+  }
 
-    assertThatThrownBy(() -> servers.ask(other, close)).hasMessageContaining("permission denied");
-    servers.ask(owner, close);
+  private static List<String> accepted(RpcClient client, List<Request> requests) throws Exception {
+    List<String> accepted = new ArrayList<>();
+    for (Request request : requests) {
+      try {
+        servers.call(client, 1, request.method(), request.message());
+        accepted.add(request.name());
+      } catch (ErrorCodeException e) {
+        if (!String.valueOf(e.getMessage()).contains("belongs to another token")) {
+          accepted.add(request.name());
+        }
+      }
+    }
+    return accepted;
+  }
+
+  @Test
+  void a_read_only_token_acts_only_for_the_sessions_of_tokens_that_its_client_has()
+      throws Exception {
+    AccessToken first = token("ours", true);
+    AccessToken second = token("ours", true);
+    List<Request> requests = ofReader(session(servers.client(first), "ours", true));
+
+    assertThat(accepted(servers.client(second), requests)).isEmpty();
+    assertThat(accepted(servers.client(first), requests)).hasSameSizeAs(requests);
+    assertThat(accepted(hostOf("ours", first, second), requests)).hasSameSizeAs(requests);
+  }
+
+  @Test
+  void a_session_passes_from_a_revoked_token_to_the_next_one_that_renews_it() throws Exception {
+    AccessToken revoked = token("ours", true);
+    List<Request> requests = ofReader(session(servers.client(revoked), "ours", true));
+    RpcClient next = servers.client(token("ours", true));
+    servers.ask(admin, CoordinateRequest.newBuilder().setRevokeToken(revoked.grant().getId()));
+
+    assertThat(accepted(next, requests)).containsExactly("COORDINATE heartbeat");
+    assertThat(accepted(next, requests)).hasSameSizeAs(requests);
+    assertThat(accepted(hostOf("ours", revoked, token("ours", true)), requests)).isEmpty();
   }
 
   @Test

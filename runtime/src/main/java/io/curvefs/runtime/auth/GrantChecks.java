@@ -2,7 +2,9 @@ package io.curvefs.runtime.auth;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.Grant;
+import io.curvefs.proto.SessionOwners;
 
 /**
  * Permission checks on a grant, shared by all callers. An absent grant has admin rights, because it
@@ -22,6 +24,21 @@ public final class GrantChecks {
   /** Whether the grant's holder may act for a session with this file system and access mode. */
   public static boolean mayUse(Grant grant, int fileSystem, boolean isReadOnly) {
     return covers(grant, fileSystem) && (isReadOnly || !grant.getReadOnly());
+  }
+
+  /** Whether the caller has presented one of a session's tokens. */
+  public static boolean owns(CallerIdentity caller, SessionOwners owners) {
+    return owners.getTokensList().stream()
+        .anyMatch(
+            id -> id == caller.getGrant().getId() || caller.getOtherTokensList().contains(id));
+  }
+
+  /** Returns the error for a read-only token that names the session of another token. */
+  public static ErrorCodeException foreignSession(ErrorCode code, Grant grant, int session) {
+    return new ErrorCodeException(
+        code,
+        "permission denied: %s is read-only, and session %d belongs to another token"
+            .formatted(name(grant), session));
   }
 
   /**
