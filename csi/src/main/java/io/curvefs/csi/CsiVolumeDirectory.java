@@ -22,7 +22,9 @@ import java.util.Map;
  */
 final class CsiVolumeDirectory implements AutoCloseable {
   private static final ByteString MARK = ByteString.copyFromUtf8("trusted.csi.volume");
-  private static final int PARENT_MODE = 0755;
+
+  /** Keeps the users of other mounts out of the volumes. A volume's own mount begins below it. */
+  private static final int PARENT_MODE = 0700;
 
   private final CsiVolumeHandle handle;
   private final CsiSession session;

@@ -151,6 +151,24 @@ class CsiTest {
   }
 
   @Test
+  void a_user_reaches_a_claim_in_its_pod_but_not_through_the_whole_file_system()
+      throws IOException {
+    String user = "--reuid 1000 --regid 1000 --clear-groups";
+    Kubelet.Claim claim = kubelet.stage(create("pvc-private", MIB));
+    Path own = kubelet.publish(claim, false);
+    Kubelet.Claim root = kubelet.stage(fileSystem + "/");
+    Path whole = kubelet.publish(root, false);
+
+    String work =
+        "mkdir set; echo mine > set/file; curvefs snapshot create set v1 >&2; cat set.snapshots/v1/file";
+    assertThat(node.runPod(own, user, work).ok().out()).isEqualTo("mine\n");
+    assertThat(node.runPod(whole, user, "cat kubernetes/pvc-private/set/file").err())
+        .contains("Permission denied");
+    kubelet.release(claim, own);
+    kubelet.release(root, whole);
+  }
+
+  @Test
   void a_mount_sees_the_groups_and_capabilities_of_a_pod() throws IOException {
     Kubelet.Claim claim = kubelet.stage(create("pvc-12", MIB));
     Path target = kubelet.publish(claim, false);
