@@ -1,5 +1,6 @@
 package io.curvefs.space;
 
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /** Formats the URIs that identify volumes. Pure. */
@@ -9,7 +10,25 @@ public final class VolumeUri {
   /** An iSCSI password may contain any character. */
   private static final Pattern ISCSI_PASSWORD = Pattern.compile("^(iscsi://[^/@%]+)%.*@");
 
+  private static final Pattern ISCSI_USER_ONLY = Pattern.compile("^iscsi://[^/@%]+(?=@)");
+
   private VolumeUri() {}
+
+  /**
+   * Adds a password to an iSCSI URI that has a user and no password. Other URIs are unchanged.
+   *
+   * @param password empty for none
+   */
+  public static String withIscsiPassword(String uri, String password) {
+    Matcher user = ISCSI_USER_ONLY.matcher(uri);
+    if (password.isEmpty() || !user.find()) {
+      return uri;
+    }
+    if (!password.matches(".*")) { // the patterns that hide a password end at a line break
+      throw new IllegalArgumentException("the iSCSI password contains a line break: remove it");
+    }
+    return user.group() + "%" + password + uri.substring(user.end());
+  }
 
   /** Returns the URI without its password, safe to display. */
   public static String redacted(String uri) {

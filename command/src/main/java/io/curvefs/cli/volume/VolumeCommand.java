@@ -38,7 +38,9 @@ public final class VolumeCommand {
   static final String URI_HELP =
       "Volume URIs that every host can open: file:///path, block:///dev/name,"
           + " nbd://host[:port]/export, nbd+unix:///export?socket=/path,"
-          + " iscsi://[user%%password@]host[:port]/target/lun. Append '?nodiscard' to"
+          + " iscsi://[user%%password@]host[:port]/target/lun. Prefer $"
+          + IscsiPassword.VARIABLE
+          + " for the password: other users can see the command line. Append '?nodiscard' to"
           + " disable discard (TRIM)";
 
   private VolumeCommand() {}
@@ -109,7 +111,8 @@ public final class VolumeCommand {
     @Override
     public Integer call() throws IOException {
       try (AdminClient client = connect()) {
-        System.out.println(VolumeProvisioner.add(client, name, uris, poolSet, force));
+        System.out.println(
+            VolumeProvisioner.add(client, name, IscsiPassword.addTo(uris), poolSet, force));
       }
       return 0;
     }
@@ -153,13 +156,17 @@ public final class VolumeCommand {
         description = "Volume number; see 'curvefs volume list'.")
     private String which;
 
-    @Option(names = "--uri", required = true, paramLabel = "URI", description = "The new URI.")
+    @Option(
+        names = "--uri",
+        required = true,
+        paramLabel = "URI",
+        description = "The new URI. An iSCSI password can be in $" + IscsiPassword.VARIABLE + ".")
     private String uri;
 
     @Override
     public Integer call() throws IOException {
       try (AdminClient client = connect()) {
-        System.out.println(VolumeProvisioner.move(client, name, which, uri));
+        System.out.println(VolumeProvisioner.move(client, name, which, IscsiPassword.addTo(uri)));
       }
       return 0;
     }

@@ -41,6 +41,7 @@ public final class VolumeFsCreateOptions {
   boolean force;
 
   public String create(AdminClient client, CreateFsRequest.Builder request) throws IOException {
-    return VolumeProvisioner.create(client, request, uris, poolSet, quarantineSeconds, force);
+    return VolumeProvisioner.create(
+        client, request, IscsiPassword.addTo(uris), poolSet, quarantineSeconds, force);
   }
 }

@@ -3,6 +3,7 @@ package io.curvefs.e2e.volume;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.fixture.Await;
+import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Covers;
 import io.curvefs.e2e.fixture.InProcessCommand;
@@ -544,7 +545,19 @@ class VolumeTest {
         LoopDevice loop = LoopDevice.over(cluster.newVolume("looped", 200 * MIB))) {
       cluster.createOnVolumes(
           "devices", nbd.uri(), "--poolset", "nbd", QUARANTINE[0], QUARANTINE[1]);
-      cluster.volume("add", "devices", iscsi.uri(), "--poolset", "iscsi").ok();
+      iscsi.demandUser("anna", "secret,secret");
+      String withUser = iscsi.uri().replace("iscsi://", "iscsi://anna@");
+      Shell.run(
+              "env",
+              "CURVEFS_ISCSI_PASSWORD=secret,secret",
+              Checkout.CURVEFS,
+              "volume",
+              "add",
+              "devices",
+              withUser,
+              "--poolset=iscsi",
+              "--meta=" + cluster.addresses())
+          .ok();
       cluster.volume("add", "devices", loop.uri(), "--poolset", "loop").ok();
       Mount mount = cluster.mount("devices");
       String onEach = "for kind in nbd iscsi loop; do cd $kind; %s; cd ..; done";
