@@ -1,5 +1,6 @@
 package io.curvefs.cli.cluster;
 
+import io.curvefs.admin.backup.AtomicFileReplacement;
 import io.curvefs.admin.cluster.JobRankingReport;
 import io.curvefs.admin.status.ClusterOverview;
 import io.curvefs.admin.status.OverviewCollector;
@@ -16,7 +17,6 @@ import io.curvefs.tools.status.StatusPage;
 import io.curvefs.tools.status.StatusServer;
 import io.curvefs.tools.status.StatusText;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
@@ -40,7 +40,7 @@ public final class StatusCommand extends MetaServerRequestCommand {
   @Option(
       names = "--html",
       paramLabel = "FILE",
-      description = "Also write the status as one self-contained web page.")
+      description = "Also write the status as one self-contained web page, with mode 600.")
   private @Nullable Path html;
 
   @Option(
@@ -75,7 +75,7 @@ public final class StatusCommand extends MetaServerRequestCommand {
       System.out.print(StatusText.render(overview, findings));
     }
     if (html != null) {
-      Files.writeString(html, StatusPage.render(overview, findings, null));
+      AtomicFileReplacement.write(html, StatusPage.render(overview, findings, null));
     }
     return findings.problems().isEmpty() ? 0 : 1;
   }

@@ -1,5 +1,6 @@
 package io.curvefs.cli.doctor;
 
+import io.curvefs.admin.backup.AtomicFileReplacement;
 import io.curvefs.admin.support.DurationFormat;
 import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.writeback.LostCheckpointSearch;
@@ -13,10 +14,8 @@ import io.curvefs.tools.doctor.ReportJson;
 import io.curvefs.tools.doctor.ReportText;
 import io.curvefs.tools.doctor.Rules;
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
@@ -65,7 +64,8 @@ public final class DoctorCommand implements Callable<Integer> {
   @Option(
       names = "--html",
       paramLabel = "FILE",
-      description = "Also write the report, with charts, as one self-contained page.")
+      description =
+          "Also write the report, with charts, as one self-contained page, with mode 600.")
   private @Nullable Path html;
 
   private final boolean hasCommand = Boolean.getBoolean("curvefs.doctor.command");
@@ -79,7 +79,7 @@ public final class DoctorCommand implements Callable<Integer> {
     MountControlClient mount = MountControlClient.containing(path);
     if (html != null) {
       // Fails now rather than after the job, and keeps an earlier page until then.
-      Files.writeString(html, "", StandardOpenOption.CREATE, StandardOpenOption.APPEND);
+      new AtomicFileReplacement(html).close();
     }
     MountWatcher watcher = new MountWatcher(mount, hasCommand);
     Thread hook = new Thread(this::exitAfterReport, "report");
@@ -141,7 +141,7 @@ public final class DoctorCommand implements Callable<Integer> {
       System.out.print(ReportText.render(report));
     }
     if (html != null) {
-      Files.write(html, DoctorPage.render(report).getBytes(StandardCharsets.UTF_8));
+      AtomicFileReplacement.write(html, DoctorPage.render(report));
     }
   }
 

@@ -85,6 +85,7 @@ class DoctorBrowserTest {
               "bs=128k",
               "iflag=direct")
           .ok();
+      assertThat(Shell.run("stat", "-c", "%a", file).ok().out()).isEqualTo("600\n");
     } finally {
       mount.unmount();
     }

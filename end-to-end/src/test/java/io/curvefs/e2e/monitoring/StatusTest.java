@@ -83,7 +83,7 @@ class StatusTest {
           "'train' lacks the write-back data of 1 file"
         };
         awaitPage(url, faults);
-        Path file = directory.resolve("status.html");
+        Path file = Files.writeString(directory.resolve("status.html"), "an earlier page");
         Shell.Result status =
             awaitStatus(
                 cluster,
@@ -94,6 +94,7 @@ class StatusTest {
         assertThat(status.out().lines()).allMatch(line -> line.length() <= 100);
         assertThat(status.out()).contains("2 of 3 up");
         assertThat(Files.readString(file)).contains(faults).doesNotContain("refresh");
+        assertThat(Shell.run("stat", "-c", "%a", file).ok().out()).isEqualTo("600\n");
         assertThat(browser.load(url, directory.resolve("faulty")))
             .contains(faults)
             .contains("replica bad", "class=\"host bad\"")

@@ -2,6 +2,7 @@ package io.curvefs.admin.backup;
 
 import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
@@ -20,6 +21,14 @@ public final class AtomicFileReplacement implements AutoCloseable {
     parent = parent(target);
     partial = Files.createTempFile(parent, "." + target.getFileName() + ".", ".part");
     partial.toFile().deleteOnExit(); // also on Ctrl-C
+  }
+
+  /** Replaces a file with a text in UTF-8. */
+  public static void write(Path file, String text) throws IOException {
+    try (AtomicFileReplacement replacement = new AtomicFileReplacement(file)) {
+      Files.write(replacement.partial(), text.getBytes(StandardCharsets.UTF_8));
+      replacement.publish();
+    }
   }
 
   /** Resolves symbolic links. Rejects devices and directories, which the rename would replace. */
