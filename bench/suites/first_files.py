@@ -27,7 +27,7 @@ def add_options(parser: Parser) -> None:
 def new_cluster(bench: Fixture, build: Build, host: Host) -> Mount:
     cluster, port = bench.cluster(build, host=host, empty=True), host.ports()
     words = "s3", "--data", cluster.directory / "s3", "--bucket", cluster.bucket, "--listen", f"127.0.0.1:{port}"
-    host.start("s3", cluster.program, *words, env=cluster.env).wait_until(lambda: is_listening(port))
+    host.start("s3", cluster.program, *words, *KEYS, env=cluster.env).wait_until(lambda: is_listening(port))
     cluster.curvefs("fs", "create", FILE_SYSTEM, "--bucket", cluster.bucket, "--endpoint", f"http://127.0.0.1:{port}", *KEYS)
     return cluster.mount()
 

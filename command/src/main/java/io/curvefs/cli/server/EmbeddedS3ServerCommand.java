@@ -10,7 +10,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
-import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
@@ -47,14 +46,23 @@ public final class EmbeddedS3ServerCommand implements Callable<Integer> {
   @Option(
       names = "--access-key",
       paramLabel = "KEY",
-      description = "Require this access key (with --secret-key).")
-  private @Nullable String accessKey;
+      defaultValue = "${env:CURVEFS_ACCESS_KEY:-}",
+      description = "Require this access key. Default: $CURVEFS_ACCESS_KEY")
+  private String accessKey;
 
   @Option(
       names = "--secret-key",
       paramLabel = "KEY",
-      description = "Require this secret key (with --access-key).")
-  private @Nullable String secretKey;
+      defaultValue = "${env:CURVEFS_SECRET_KEY:-}",
+      description =
+          "Require this secret key. Prefer $CURVEFS_SECRET_KEY: other users can see the command"
+              + " line.")
+  private String secretKey;
+
+  @Option(
+      names = "--no-auth",
+      description = "Require no keys: anyone who can reach the port may read and delete objects.")
+  private boolean noAuth;
 
   @Option(
       names = "--latency-millis",
@@ -78,11 +86,17 @@ public final class EmbeddedS3ServerCommand implements Callable<Integer> {
             .listeningOn(address.host(), address.port())
             .withSimulatedLink(
                 Duration.ofMillis(latencyMillis), ByteSize.parse("--bandwidth", bandwidth));
-    if (accessKey != null && secretKey != null) {
+    if (noAuth) {
+      if (!accessKey.isEmpty()) {
+        throw new IllegalArgumentException("give either --no-auth or an access key, not both");
+      }
+    } else if (accessKey.isEmpty() || secretKey.isEmpty()) {
+      throw new IllegalArgumentException(
+          "the store needs keys, or every user could read and delete its objects: run"
+              + " 'CURVEFS_SECRET_KEY=SECRET curvefs s3 --access-key KEY ...', or add --no-auth");
+    } else {
       S3Credentials.StaticKeys keys = S3Credentials.of(accessKey, secretKey);
       options = options.withKeys(keys.accessKey(), keys.secretKey());
-    } else if (accessKey != null || secretKey != null) {
-      throw new IllegalArgumentException("give both --access-key and --secret-key, or neither");
     }
     EmbeddedS3Server server = EmbeddedS3Server.start(options);
     Runtime.getRuntime().addShutdownHook(new Thread(server::close, "stop"));

@@ -6,12 +6,16 @@ import io.curvefs.client.control.MountControlClient;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Covers;
+import io.curvefs.e2e.fixture.Daemon;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.ProcessLogs;
 import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.localcluster.LocalClusterArguments;
+import io.curvefs.tools.quickstart.QuickstartSettings;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -20,6 +24,8 @@ import org.junit.jupiter.api.io.TempDir;
 
 @Tag("extended")
 class QuickstartTest {
+  private static final String BUCKET = "curvefs-data";
+
   private Path directory;
   private Path mount;
   private Path data;
@@ -68,6 +74,14 @@ class QuickstartTest {
         .contains("'quickstart' exists")
         .doesNotContainPattern("\nwrite +\\d+ ");
     assertThat(Files.readString(mount.resolve("mine"))).isEqualTo("kept");
+    assertStoreIsClosed(first + second);
+
+    openStore();
+    assertThat(status("?list-type=2")).isEqualTo("200");
+    String third = quickstart();
+    assertThat(third).contains("has new keys", "S3 store     started", "mount        already");
+    assertStoreIsClosed(third);
+    Shell.bash(mount, "dd if=/dev/urandom of=large bs=1M count=2 conv=fsync status=none");
 
     assertThat(Shell.run(Checkout.CURVEFS, "stop", "--data", data).ok().out())
         .contains("mount        unmounted", "metaserver   stopped", "S3 store     stopped");
@@ -76,6 +90,73 @@ class QuickstartTest {
     assertThat(Shell.tryBash(directory, "pgrep -f " + data).out()).isEmpty();
 
     Shell.run(Checkout.CURVEFS, "stop", "--data", data, "--purge").ok();
+    assertThat(data).doesNotExist();
+  }
+
+  /** Restores the state that release 0.9 leaves: a running store that accepts any keys. */
+  private void openStore() throws IOException {
+    Path pidFile = data.resolve("run/s3.pid");
+    kill(Long.parseLong(Files.readString(pidFile).strip()));
+    Files.delete(data.resolve("s3-keys"));
+    QuickstartSettings settings = QuickstartSettings.load(data).orElseThrow();
+    List<String> store = LocalClusterArguments.s3(data.resolve("s3"), BUCKET, settings.s3Port());
+    Daemon open =
+        Daemon.start(
+            data.resolve("logs/open.log"),
+            "serving S3",
+            LocalClusterArguments.line(store, "--no-auth"));
+    Files.writeString(pidFile, open.pid() + "\n");
+    String meta = "--meta=" + LocalClusterArguments.address(settings.metaPort());
+    Shell.run(
+            Checkout.CURVEFS,
+            "fs",
+            "set",
+            "quickstart",
+            "--access-key=quickstart",
+            "--secret-key=quickstart",
+            meta)
+        .ok();
+  }
+
+  private void assertStoreIsClosed(String output) throws IOException {
+    assertThat(Shell.bash(data, "stat -c %a s3-keys")).isEqualTo("600\n");
+    String keys =
+        Shell.bash(data, ". ./s3-keys; echo $AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY").strip();
+    assertThat(output + Shell.bash(data, "cat logs/*; pgrep -af " + data))
+        .doesNotContain(keys.split(":", -1));
+    String object =
+        Shell.bash(
+            data.resolve("s3").resolve(BUCKET), "find . -type f -size +100k -printf /%P -quit");
+    for (String request : List.of("?list-type=2", object)) {
+      assertThat(status(request)).isEqualTo("403");
+      assertThat(status(request, signedWith("quickstart:quickstart"))).isEqualTo("403");
+      assertThat(status(request, signedWith(keys))).isEqualTo("200");
+    }
+  }
+
+  private static String[] signedWith(String keys) {
+    return new String[] {
+      "--aws-sigv4",
+      "aws:amz:us-east-1:s3",
+      "-u",
+      keys,
+      "-H",
+      "x-amz-content-sha256:UNSIGNED-PAYLOAD"
+    };
+  }
+
+  /** Returns the HTTP status of a GET request to the quickstart's bucket. */
+  private String status(String request, String... options) throws IOException {
+    int port = QuickstartSettings.load(data).orElseThrow().s3Port();
+    String url = LocalClusterArguments.endpoint(port) + "/" + BUCKET + request;
+    List<String> curl = List.of("curl", "-s", "--noproxy", "*", "-o/dev/null", "-w%{http_code}");
+    return Shell.run(LocalClusterArguments.line(curl, List.of(options), url).toArray()).ok().out();
+  }
+
+  @Test
+  void the_store_does_not_start_without_keys_unless_it_is_told_to() {
+    assertThat(Shell.run(Checkout.CURVEFS, "s3", "--data", data, "--bucket", BUCKET).oneLineError())
+        .contains("CURVEFS_SECRET_KEY=SECRET curvefs s3 --access-key KEY", "--no-auth");
     assertThat(data).doesNotExist();
   }
 

@@ -12,7 +12,9 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -92,15 +94,33 @@ final class BackgroundProcess {
         && Collections.indexOfSubList(arguments.subList(main, arguments.size()), command) == 1;
   }
 
-  /** Starts the process in its own session, so that closing a terminal does not stop it. */
-  void start(CurvefsHome home) throws IOException {
-    started =
+  /** Returns a variable of the process's environment; empty if it has none or is not running. */
+  Optional<String> variable(String variable) throws IOException {
+    Optional<ProcessHandle> process = running();
+    if (process.isEmpty()) {
+      return Optional.empty();
+    }
+    Path file = Path.of("/proc", Long.toString(process.get().pid()), "environ");
+    return Stream.of(Files.readString(file, StandardCharsets.ISO_8859_1).split("\0"))
+        .filter(entry -> entry.startsWith(variable + "="))
+        .map(entry -> entry.substring(variable.length() + 1))
+        .findFirst();
+  }
+
+  /**
+   * Starts the process in its own session, so that closing a terminal does not stop it.
+   *
+   * @param environment additional variables, for secrets that must not be in the arguments
+   */
+  void start(CurvefsHome home, Map<String, String> environment) throws IOException {
+    ProcessBuilder builder =
         new ProcessBuilder(LocalClusterArguments.line("setsid", home.curvefs(), command))
             .directory(Path.of("/").toFile())
             .redirectInput(Path.of("/dev/null").toFile())
             .redirectErrorStream(true)
-            .redirectOutput(ProcessBuilder.Redirect.appendTo(log().toFile()))
-            .start();
+            .redirectOutput(ProcessBuilder.Redirect.appendTo(log().toFile()));
+    builder.environment().putAll(environment);
+    started = builder.start();
     writePidFile(started.pid());
   }
 

@@ -3,6 +3,7 @@ package io.curvefs.tools.quickstart;
 import io.curvefs.admin.fs.BucketBackupClient;
 import io.curvefs.admin.fs.RootDirectoryOwner;
 import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.client.control.MountControlClient;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.mount.MountPointOperations;
@@ -18,6 +19,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.ListFsRequest;
 import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.SetBucketKeysRequest;
 import io.curvefs.runtime.io.DirectoryTrees;
 import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.Deadline;
@@ -29,6 +31,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
 
@@ -45,9 +48,6 @@ public final class Quickstart {
   private static final Duration COORDINATOR_TIMEOUT = Duration.ofSeconds(90);
   private static final Duration MOUNT_TIMEOUT = Duration.ofSeconds(90);
   private static final long POLL_MILLIS = 100;
-
-  /** The store accepts any key, but an S3 client must send one. */
-  private static final String KEY = "quickstart";
 
   private final QuickstartPaths paths;
   private final CurvefsHome home;
@@ -128,15 +128,29 @@ public final class Quickstart {
 
   private void start(QuickstartSettings settings) throws IOException {
     requireMountable(settings);
-    start(BackgroundProcess.s3(paths, settings), settings.s3Port(), 1);
+    StoreKeys keys = StoreKeys.of(paths);
+    BackgroundProcess store = BackgroundProcess.s3(paths, settings);
+    // A store that 0.9 started accepts any keys. It is closed only when the mount has the new ones,
+    // so that a running job is never denied access.
+    boolean isOpen =
+        store.running().isPresent() && store.variable(StoreKeys.ACCESS_VARIABLE).isEmpty();
+    if (!isOpen && !store.variable(StoreKeys.ACCESS_VARIABLE).equals(Optional.of(keys.access()))) {
+      store.stop();
+    }
+    start(store, settings.s3Port(), 1, keys.environment());
     start(
         BackgroundProcess.metaserver(paths, settings),
         settings.metaPort(),
-        LocalClusterArguments.METASERVER_PORTS);
+        LocalClusterArguments.METASERVER_PORTS,
+        Map.of());
     for (LoopbackPorts.PortReservation ports : reserved) {
       ports.close();
     }
-    createFileSystem(settings);
+    createFileSystem(settings, keys);
+    if (isOpen) {
+      store.stop();
+      start(store, settings.s3Port(), 1, keys.environment());
+    }
     takeOwnership(settings);
     mount(settings);
   }
@@ -154,7 +168,8 @@ public final class Quickstart {
     }
   }
 
-  private void start(BackgroundProcess server, int port, int ports) throws IOException {
+  private void start(BackgroundProcess server, int port, int ports, Map<String, String> environment)
+      throws IOException {
     Optional<ProcessHandle> running = server.running();
     if (running.isEmpty()) {
       if (!LoopbackPorts.areFree(port, ports)) {
@@ -164,7 +179,7 @@ public final class Quickstart {
                 .formatted(
                     ports > 1 ? port + " or " + (port + 1) : port, server.title(), paths.data()));
       }
-      server.start(home);
+      server.start(home, environment);
     }
     await(server, port);
     System.out.printf(
@@ -192,13 +207,14 @@ public final class Quickstart {
     }
   }
 
-  private void createFileSystem(QuickstartSettings settings) throws IOException {
+  private void createFileSystem(QuickstartSettings settings, StoreKeys keys) throws IOException {
     CoordinateRequest.Builder list =
         CoordinateRequest.newBuilder().setListFs(ListFsRequest.getDefaultInstance());
     for (FileSystemStatus status : callCoordinator(settings, list).getFileSystemsList()) {
       if (status.getFileSystem().getName().equals(QuickstartSettings.FILE_SYSTEM)) {
         requireUsable(status.getFileSystem(), settings);
         System.out.printf("%-12s '%s' exists%n", "file system", QuickstartSettings.FILE_SYSTEM);
+        updateKeys(settings, keys);
         return;
       }
     }
@@ -207,8 +223,8 @@ public final class Quickstart {
             .setBucket(QuickstartSettings.BUCKET)
             .setEndpoint(settings.endpoint())
             .setRegion("us-east-1")
-            .setAccessKey(KEY)
-            .setSecretKey(KEY);
+            .setAccessKey(keys.access())
+            .setSecretKey(keys.secret());
     CreateFsRequest.Builder create =
         CreateFsRequest.newBuilder()
             .setName(QuickstartSettings.FILE_SYSTEM)
@@ -218,6 +234,27 @@ public final class Quickstart {
             .setObjectStore(store);
     callCoordinator(settings, CoordinateRequest.newBuilder().setCreateFs(create));
     System.out.printf("%-12s '%s' created%n", "file system", QuickstartSettings.FILE_SYSTEM);
+  }
+
+  /** Gives the file system and its mounts the store's keys, unless they have them. */
+  private static void updateKeys(QuickstartSettings settings, StoreKeys keys) throws IOException {
+    String name = QuickstartSettings.FILE_SYSTEM;
+    try (AdminClient client = new AdminClient(settings.metaservers())) {
+      ObjectStoreConfig stored =
+          client.route(name, COORDINATOR_TIMEOUT).getFileSystem().getObjectStore();
+      if (keys.equals(new StoreKeys(stored.getAccessKey(), stored.getSecretKey()))) {
+        return;
+      }
+      SetBucketKeysRequest.Builder set =
+          SetBucketKeysRequest.newBuilder()
+              .setFileSystem(name)
+              .setAccessKey(keys.access())
+              .setSecretKey(keys.secret());
+      client.callCoordinator(
+          CoordinateRequest.newBuilder().setSetBucketKeys(set), COORDINATOR_TIMEOUT);
+      new SettingsWait(client).forServersAndMounts(name);
+    }
+    System.out.printf("%-12s '%s' has new keys for its store%n", "file system", name);
   }
 
   private static CoordinateReply callCoordinator(

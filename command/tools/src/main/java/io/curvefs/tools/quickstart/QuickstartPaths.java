@@ -126,7 +126,12 @@ public record QuickstartPaths(Path data, Path mount) {
 
   /** Returns all that a quickstart creates in the data directory, the settings file last. */
   List<Path> owned() {
-    return List.of(s3(), metaserver(), cache(), logs(), run(), settings());
+    return List.of(s3(), metaserver(), cache(), logs(), run(), storeKeys(), settings());
+  }
+
+  /** Returns the file with the {@link StoreKeys}. */
+  Path storeKeys() {
+    return data.resolve("s3-keys");
   }
 
   Path settings() {
