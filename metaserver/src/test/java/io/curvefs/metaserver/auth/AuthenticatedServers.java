@@ -94,23 +94,26 @@ final class AuthenticatedServers implements AutoCloseable {
   }
 
   void start(int id, ClusterKeyConfig access, Runnable waiting) throws IOException {
+    running.put(
+        id, MetaServer.start(config(id, access), new SimpleMeterRegistry(), waiting, why -> {}));
+  }
+
+  MetaServerConfig config(int id, ClusterKeyConfig access) {
     ServerId server = new ServerId(id);
     boolean isFirst = peers.containsKey(server);
-    MetaServerConfig config =
-        new MetaServerConfig(
-            server,
-            address(id),
-            data(id),
-            isFirst ? peers : Map.of(server, address(id)),
-            isFirst ? List.of() : List.of(address(joinTarget)),
-            "",
-            1,
-            8 << 20,
-            8 << 20,
-            new RaftSettings(800, 3600, 0, 5_000),
-            access,
-            LeasePeriods.DEFAULT);
-    running.put(id, MetaServer.start(config, new SimpleMeterRegistry(), waiting, why -> {}));
+    return new MetaServerConfig(
+        server,
+        address(id),
+        data(id),
+        isFirst ? peers : Map.of(server, address(id)),
+        isFirst ? List.of() : List.of(address(joinTarget)),
+        "",
+        1,
+        8 << 20,
+        8 << 20,
+        new RaftSettings(800, 3600, 0, 5_000),
+        access,
+        LeasePeriods.DEFAULT);
   }
 
   void stop(int id) {
