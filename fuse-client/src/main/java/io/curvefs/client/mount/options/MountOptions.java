@@ -188,12 +188,13 @@ public record MountOptions(
     return options;
   }
 
-  private static TokenSource tokens(Map<String, String> given) {
-    Path file =
-        MountOptionCatalog.TOKEN_FILE.isSetIn(given)
-            ? MountOptionCatalog.TOKEN_FILE.valueIn(given)
-            : null;
-    return TokenSource.of(file).allowingNoAuth(isOn(MountOptionCatalog.NO_AUTH, given));
+  private static @Nullable TokenSource tokens(Map<String, String> given) {
+    boolean allowsNoAuth = isOn(MountOptionCatalog.NO_AUTH, given);
+    if (MountOptionCatalog.TOKEN_FILE.isSetIn(given)) {
+      return TokenSource.of(MountOptionCatalog.TOKEN_FILE.valueIn(given))
+          .allowingNoAuth(allowsNoAuth);
+    }
+    return allowsNoAuth ? TokenSource.of(null).allowingNoAuth(true) : null;
   }
 
   private static Path cacheDefault(boolean privileged, Path home) {
