@@ -59,7 +59,7 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
 
   /**
    * Returns an option's value, which may also precede the subcommand: {@code cluster --meta X
-   * close} uses X.
+   * check} uses X.
    */
   private <T> @Nullable T inheritedOption(String option, @Nullable T otherwise) {
     for (CommandSpec command = spec; command != null; command = command.parent()) {

@@ -22,13 +22,19 @@ class MetaServerRequestCommandTest {
   @ParameterizedTest
   @ValueSource(
       strings = {
-        "close --meta meant:1 --token-file meant",
-        "--meta meant:1 --token-file meant close",
+        "enable-auth --meta meant:1 --token-file meant",
+        "--meta meant:1 --token-file meant enable-auth",
         "--meta meant:1 --token-file meant token create",
         "--meta other:1 --token-file other remove 1 --meta meant:1 --token-file meant"
       })
   void its_options_count_before_a_subcommand_as_well_as_behind_it(String line) {
     assertThat(parsed(line).metaservers()).containsExactly(new HostPort("meant", 1));
     assertThat(parsed(line).tokens()).isEqualTo(new TokenSource.FileSource(Path.of("meant")));
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"--no-auth token list", "token list --no-auth"})
+  void no_auth_counts_before_a_subcommand_as_well_as_behind_it(String line) {
+    assertThat(parsed(line).tokens().allowsNoAuth()).isTrue();
   }
 }
