@@ -389,7 +389,9 @@ class ClusterHealthReportTest {
         .containsEntry("unchecked_replicas", 1L)
         .containsEntry(
             "damaged_replicas",
-            List.of(Map.of("group", 1, "problem", "bad checksum", "needs_admin", true)));
+            List.of(
+                Map.of(
+                    "group", 1, "problem", "bad checksum", "needs_admin", true, "serving", false)));
   }
 
   @Test
