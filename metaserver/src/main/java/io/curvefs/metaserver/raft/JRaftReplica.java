@@ -68,6 +68,7 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
   private final Runnable whenClosed;
   private final ProposalGate gate = new ProposalGate();
   private final ReadBarrierBatcher barriers;
+  private volatile boolean isClosing;
 
   /** The latest membership change that this server has started. */
   @GuardedBy("this")
@@ -134,8 +135,17 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
   public CompletableFuture<O> propose(LogEntry entry, long term) {
     RaftProposal<O> proposal = new RaftProposal<>(entry);
     Task task = new Task(ByteBuffer.wrap(entry.toByteArray()), proposal, term);
-    gate.submit(proposal.outcome(), () -> node.apply(task));
+    gate.submit(proposal.outcome(), () -> enqueue(() -> node.apply(task), proposal.outcome()));
     return proposal.outcome();
+  }
+
+  /** JRaft throws if a request reaches a node that is shutting down, or has shut down. */
+  private void enqueue(Runnable request, CompletableFuture<?> outcome) {
+    try {
+      request.run();
+    } catch (RuntimeException e) {
+      outcome.completeExceptionally(isClosing ? new NotLeaderException(null) : e);
+    }
   }
 
   @Override
@@ -183,15 +193,15 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
             () -> completeBarrier(/* isConfirmed= */ false, passed),
             READ_INDEX_SECONDS_MAX,
             TimeUnit.SECONDS);
-    node.readIndex(
-        NO_CONTEXT,
+    ReadIndexClosure confirmed =
         new ReadIndexClosure(NO_JRAFT_TIMEOUT) {
           @Override
           public void run(Status status, long index, byte[] context) {
             timeout.cancel(false);
             completeBarrier(status.isOk(), passed);
           }
-        });
+        };
+    enqueue(() -> node.readIndex(NO_CONTEXT, confirmed), passed);
     return passed;
   }
 
@@ -385,6 +395,7 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
 
   @Override
   public void close() {
+    isClosing = true;
     node.shutdown();
     NodeManager.getInstance().removeAddress(JRaftHost.peer(self).getEndpoint());
     try {

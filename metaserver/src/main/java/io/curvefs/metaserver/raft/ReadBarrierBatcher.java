@@ -73,7 +73,7 @@ public final class ReadBarrierBatcher {
       waiting = new ArrayList<>();
     }
     CompletableFuture.completedFuture(readIndex)
-        .thenCompose(Supplier::get) // a node that is shutting down throws
+        .thenCompose(Supplier::get) // the timer of a host that has closed throws
         .whenComplete((done, failure) -> finish(batch, failure));
   }
 

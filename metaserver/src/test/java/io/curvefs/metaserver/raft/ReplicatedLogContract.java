@@ -337,6 +337,21 @@ public abstract class ReplicatedLogContract {
     assertThat(sum(server)).isEqualTo(5);
   }
 
+  /** A request may wait for a lease while its group is split, moved or stopped. */
+  @Test
+  void a_closed_replica_sends_late_proposals_and_reads_to_another_leader() throws Exception {
+    start(1);
+    Server server = leader();
+    long term = server.term.get();
+    server.group.close();
+
+    CompletableFuture<Long> late = server.group.propose(add(5), term);
+    assertThatThrownBy(() -> await(late)).hasCauseInstanceOf(NotLeaderException.class);
+    assertThatThrownBy(() -> await(server.group.readBarrier()))
+        .hasCauseInstanceOf(NotLeaderException.class);
+    assertThat(server.group.pendingProposals()).isZero();
+  }
+
   @Test
   void an_entry_of_another_term_is_refused() throws Exception {
     start(1);
