@@ -24,8 +24,10 @@ public final class VolumeUri {
     if (password.isEmpty() || !user.find()) {
       return uri;
     }
-    if (!password.matches(".*")) { // the patterns that hide a password end at a line break
-      throw new IllegalArgumentException("the iSCSI password contains a line break: remove it");
+    if (!password.matches("[!-~&&[^,]]+")) { // the cluster accepts no others in a URI
+      throw new IllegalArgumentException(
+          "the iSCSI password has a space, a line break, a comma or a character that is not ASCII:"
+              + " choose one without them");
     }
     return user.group() + "%" + password + uri.substring(user.end());
   }

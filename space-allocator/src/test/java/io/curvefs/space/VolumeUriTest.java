@@ -18,8 +18,8 @@ class VolumeUriTest {
 
   @Test
   void a_password_is_added_only_to_an_iscsi_user_who_has_none() {
-    assertThat(VolumeUri.withIscsiPassword("iscsi://user@host/target/0", "$1,a/b@c%"))
-        .isEqualTo("iscsi://user%$1,a/b@c%@host/target/0");
+    assertThat(VolumeUri.withIscsiPassword("iscsi://user@host/target/0", "$1a/b@c%"))
+        .isEqualTo("iscsi://user%$1a/b@c%@host/target/0");
     for (String uri :
         List.of("iscsi://user%own@host/t/0", "iscsi://host/t@a/0", "nbd://u@host/e")) {
       assertThat(VolumeUri.withIscsiPassword(uri, "secret")).isEqualTo(uri);

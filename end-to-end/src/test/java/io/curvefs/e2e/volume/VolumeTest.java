@@ -545,11 +545,11 @@ class VolumeTest {
         LoopDevice loop = LoopDevice.over(cluster.newVolume("looped", 200 * MIB))) {
       cluster.createOnVolumes(
           "devices", nbd.uri(), "--poolset", "nbd", QUARANTINE[0], QUARANTINE[1]);
-      iscsi.demandUser("anna", "secret,secret");
+      iscsi.demandUser("anna", "secret@secret");
       String withUser = iscsi.uri().replace("iscsi://", "iscsi://anna@");
       Shell.run(
               "env",
-              "CURVEFS_ISCSI_PASSWORD=secret,secret",
+              "CURVEFS_ISCSI_PASSWORD=secret@secret",
               Checkout.CURVEFS,
               "volume",
               "add",
