@@ -35,6 +35,7 @@ import picocli.CommandLine.Option;
     },
     subcommands = {
       ClusterCheckCommand.class,
+      ClusterCheckUpgradeCommand.class,
       TokenCommand.class,
       ClusterEnableAuthCommand.class,
       ClusterRotateKeyCommand.class,

@@ -1,7 +1,9 @@
 package io.curvefs.cli.cluster;
 
+import io.curvefs.admin.cluster.StorageKeyAudit;
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.cli.support.MetaServerRequestCommand;
+import io.curvefs.cli.support.ShareKeysOption;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.AuthStage;
@@ -32,6 +34,7 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 /**
@@ -63,6 +66,8 @@ public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
               + " then fail.")
   private boolean force;
 
+  @Mixin private ShareKeysOption shareKeys;
+
   @Override
   public Integer call() throws IOException, InterruptedException {
     try (AdminClient client = connect();
@@ -72,6 +77,8 @@ public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
         System.out.println("authentication is already enabled");
         return 0;
       }
+      StorageKeyAudit.of(client)
+          .requireSafeTokensFor(clientsWithoutToken(client), shareKeys.isGiven());
       KeyMaterial key =
           open.values().stream()
               .filter(AuthState::hasKey)

@@ -1,13 +1,14 @@
 package io.curvefs.cli.cluster;
 
-import io.curvefs.admin.cluster.ReadOnlyTokenWarnings;
 import io.curvefs.admin.cluster.SourceTokenWarnings;
 import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.CommandTimeouts;
 import io.curvefs.admin.support.DurationFormat;
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.cli.support.MetaServerRequestCommand;
+import io.curvefs.cli.support.ShareKeysOption;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
@@ -27,6 +28,7 @@ import java.util.Comparator;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -46,7 +48,10 @@ final class TokenCommand {
     grant.setId(AccessToken.randomId(new SecureRandom()));
     IssuedToken.Builder wanted = IssuedToken.newBuilder().setGrant(grant).setNote(note);
     return AccessToken.parse(
-        client.callCoordinator(CoordinateRequest.newBuilder().setCreateToken(wanted)).getToken());
+        client
+            .callCoordinator(
+                CoordinateRequest.newBuilder().setCreateToken(wanted), CommandTimeouts.LONG)
+            .getToken());
   }
 
   static CoordinateReply list(AdminClient client) throws IOException {
@@ -109,6 +114,8 @@ final class TokenCommand {
         description = "A note for 'token list', such as the owner.")
     private String note = "";
 
+    @Mixin private ShareKeysOption shareKeys;
+
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
 
@@ -127,15 +134,11 @@ final class TokenCommand {
         grant.setExpires(
             Instant.now().getEpochSecond() + DurationFormat.seconds("--expires", expires));
       }
-      try (AdminClient client = connect()) {
-        // first, so that a failure here leaves no token that was never printed
-        List<String> warnings =
-            readOnly ? ReadOnlyTokenWarnings.find(client, grant.getFileSystemName()) : List.of();
-        if (output != null) {
+      try (AdminClient client = shareKeys.appliedTo(connect())) {
+        if (output != null) { // first, so that a failure leaves no token that was never saved
           prepare(output);
         }
         AccessToken token = create(client, grant, note);
-        warnings.forEach(warning -> System.err.println("curvefs: warning: " + warning));
         SourceTokenWarnings.print(
             SourceTokenWarnings.find(client, grant.getFileSystemName(), any -> true));
         deliver(token);

@@ -18,6 +18,7 @@ import io.curvefs.admin.support.ServerVersions;
 import io.curvefs.admin.support.TimeFormat;
 import io.curvefs.cli.fs.BucketRequestOptions;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
+import io.curvefs.cli.support.ShareKeysOption;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.process.ShutdownCloser;
 import io.curvefs.client.text.TerminalEscaper;
@@ -68,6 +69,8 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
 
   @Mixin private DumpBucketLocationOptions bucket;
 
+  @Mixin private ShareKeysOption shareKeys;
+
   @Option(
       names = "--copy",
       description =
@@ -105,7 +108,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
   @Override
   public Integer call() throws IOException {
     try (ShutdownCloser cleanup = new ShutdownCloser();
-        AdminClient client = connect()) {
+        AdminClient client = shareKeys.appliedTo(connect())) {
       CheckedDump dump = check(cleanup);
       DumpHeader header = dump.header();
       DumpHeader.DumpedBucket dumped = header.bucket();

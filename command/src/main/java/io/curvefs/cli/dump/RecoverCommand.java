@@ -17,6 +17,7 @@ import io.curvefs.admin.support.TimeFormat;
 import io.curvefs.cli.fs.BucketAccessOptions;
 import io.curvefs.cli.fs.BucketRequestOptions;
 import io.curvefs.cli.support.MetaServerRequestCommand;
+import io.curvefs.cli.support.ShareKeysOption;
 import io.curvefs.client.process.ShutdownCloser;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.metaserver.store.RowStoreFailedException;
@@ -71,6 +72,8 @@ public final class RecoverCommand extends MetaServerRequestCommand {
   @Mixin private BucketAccessOptions access;
 
   @Mixin private BucketRequestOptions headers;
+
+  @Mixin private ShareKeysOption shareKeys;
 
   @Option(
       names = "--backup",
@@ -196,7 +199,7 @@ public final class RecoverCommand extends MetaServerRequestCommand {
           if (dryRun) {
             printReport(recovery.dryRun());
           } else {
-            try (AdminClient client = connect()) {
+            try (AdminClient client = shareKeys.appliedTo(connect())) {
               printReport(
                   recovery.run(
                       new DumpLoader(() -> connect(name, DumpLoader.SESSION), client, name)));

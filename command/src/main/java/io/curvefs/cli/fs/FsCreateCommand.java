@@ -9,6 +9,7 @@ import io.curvefs.admin.support.DurationFormat;
 import io.curvefs.admin.support.ServerVersions;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.OnOff;
+import io.curvefs.cli.support.ShareKeysOption;
 import io.curvefs.cli.volume.VolumeFsCreateOptions;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3RequestOptions;
@@ -45,6 +46,8 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
   @Mixin private BucketAccessOptions access;
 
   @Mixin private BucketRequestOptions headers;
+
+  @Mixin private ShareKeysOption shareKeys;
 
   @Option(
       names = "--cache-cluster",
@@ -116,7 +119,7 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
       }
       request.setReadOnlyKeys(readOnlyKeys.keys());
     }
-    try (AdminClient client = connect()) {
+    try (AdminClient client = shareKeys.appliedTo(connect())) {
       if (onVolumes != null) {
         System.out.println(onVolumes.create(client, request));
       } else if (bucket != null) {

@@ -68,7 +68,11 @@ final class FsInfoCommand extends FileSystemArgumentCommand {
     }
     UsageTotals usage;
     try (AdminClient client = connect()) {
-      Routing routing = client.route(name, CommandTimeouts.SHORT_TIMEOUT);
+      // A token for monitoring may be refused the routing of a file system, which has its keys.
+      Routing routing =
+          client.route("", CommandTimeouts.SHORT_TIMEOUT).toBuilder()
+              .setFileSystem(fileSystem)
+              .build();
       usage = UsageTotals.read(client, routing, GetUsage.getDefaultInstance());
     } catch (IOException e) {
       System.err.println("curvefs: cannot determine the usage: " + e.getMessage());

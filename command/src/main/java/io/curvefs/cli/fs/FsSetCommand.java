@@ -10,6 +10,7 @@ import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.FileSystemStatusReport;
 import io.curvefs.cli.support.OnOff;
+import io.curvefs.cli.support.ShareKeysOption;
 import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
@@ -25,6 +26,7 @@ import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 /** Changes one setting of a file system. */
@@ -32,6 +34,8 @@ import picocli.CommandLine.Option;
 final class FsSetCommand extends FileSystemArgumentCommand {
   @ArgGroup(exclusive = true, multiplicity = "1")
   private SettingOptions setting = new SettingOptions();
+
+  @Mixin private ShareKeysOption shareKeys;
 
   /** Mutually exclusive options: one setting per invocation. */
   static final class SettingOptions {
@@ -92,7 +96,8 @@ final class FsSetCommand extends FileSystemArgumentCommand {
 
     @Option(
         names = "--no-read-only-keys",
-        description = "Remove the read-only keys; read-only tokens receive the write keys again.")
+        description =
+            "Remove the read-only keys; read-only tokens are then refused, unless no keys are stored.")
     private boolean removeReadOnlyKeys;
   }
 
@@ -135,7 +140,7 @@ final class FsSetCommand extends FileSystemArgumentCommand {
   private void setBucket(BucketUpdateOptions update) throws IOException {
     SetBucketRequest.Builder request = update.request();
     BucketRequestOptions headers = update.headers();
-    try (AdminClient client = connect()) {
+    try (AdminClient client = shareKeys.appliedTo(connect())) {
       FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
       boolean hadSmallWrites = fileSystem.getSmallWrites().getEnabled();
       if (headers != null) {
@@ -208,7 +213,7 @@ final class FsSetCommand extends FileSystemArgumentCommand {
             .setFileSystem(name)
             .setAccessKey(keys.access())
             .setSecretKey(keys.secret());
-    try (AdminClient client = connect()) {
+    try (AdminClient client = shareKeys.appliedTo(connect())) {
       client.callCoordinator(
           CoordinateRequest.newBuilder().setSetBucketKeys(request), CommandTimeouts.LONG);
       new SettingsWait(client).forServersAndMounts(name);
@@ -224,16 +229,17 @@ final class FsSetCommand extends FileSystemArgumentCommand {
     if (keys != null) {
       request.setKeys(keys);
     }
-    try (AdminClient client = connect()) {
-      client.callCoordinator(CoordinateRequest.newBuilder().setSetReadOnlyKeys(request));
+    try (AdminClient client = shareKeys.appliedTo(connect())) {
+      client.callCoordinator(
+          CoordinateRequest.newBuilder().setSetReadOnlyKeys(request), CommandTimeouts.LONG);
       new SettingsWait(client).forServersAndMounts(name);
     }
     System.out.println(
         keys == null
-            ? "'" + name + "' has no read-only keys: read-only tokens receive its write keys"
-            : "read-only tokens no longer receive the write keys of '"
-                + name
-                + "'; replace the write keys if such a token has already been used");
+            ? "'" + name + "' has no read-only keys"
+            : keys.getAccessKey().isEmpty()
+                ? "hosts with read-only tokens for '" + name + "' use their own credentials"
+                : "'" + name + "' has new keys for read-only tokens");
   }
 
   private void setBackupInterval(int seconds) throws IOException {

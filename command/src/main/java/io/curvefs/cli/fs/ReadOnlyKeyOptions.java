@@ -14,7 +14,7 @@ final class ReadOnlyKeyOptions {
       paramLabel = "KEY",
       required = true,
       description =
-          "Access key that read-only tokens receive instead of the write keys. If empty, their"
+          "Access key for read-only tokens; the store must deny its uploads. If empty, their"
               + " hosts use the AWS credential chain.")
   private String access = "";
 

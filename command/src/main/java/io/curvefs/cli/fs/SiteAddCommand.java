@@ -5,6 +5,7 @@ import io.curvefs.admin.fs.ReplicaCheck;
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.cli.support.MetaServerRequestCommand;
+import io.curvefs.cli.support.ShareKeysOption;
 import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.ObjectKeys;
@@ -29,6 +30,7 @@ import java.util.Objects;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -111,6 +113,8 @@ final class SiteAddCommand extends MetaServerRequestCommand {
       description = "Skip the checks, for addresses that this host cannot reach.")
   private boolean force;
 
+  @Mixin private ShareKeysOption shareKeys;
+
   @Override
   public String targetFileSystem() {
     return fileSystemName;
@@ -123,7 +127,7 @@ final class SiteAddCommand extends MetaServerRequestCommand {
             .anyMatch(Objects::nonNull)) {
       throw new IllegalArgumentException("the --replica-... options need --replica s3://BUCKET");
     }
-    try (AdminClient client = connect()) {
+    try (AdminClient client = shareKeys.appliedTo(connect())) {
       Routing routing = client.route(fileSystemName, AdminClient.DEFAULT_TIMEOUT);
       FileSystem fileSystem = routing.getFileSystem();
       PutSiteRequest.Builder put =

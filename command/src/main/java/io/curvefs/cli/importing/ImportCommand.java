@@ -5,6 +5,7 @@ import io.curvefs.admin.support.AdminClient;
 import io.curvefs.cli.source.SourceAccessOptions;
 import io.curvefs.cli.support.JobOptions;
 import io.curvefs.cli.support.MetaServerRequestCommand;
+import io.curvefs.cli.support.ShareKeysOption;
 import io.curvefs.cli.tree.JobReport;
 import io.curvefs.cli.tree.ProcessStatus;
 import io.curvefs.cli.tree.TreeDestination;
@@ -87,6 +88,8 @@ public final class ImportCommand extends MetaServerRequestCommand {
   private Path destination;
 
   @Mixin private SourceAccessOptions access;
+
+  @Mixin private ShareKeysOption shareKeys;
 
   @Option(
       names = "--delete",
@@ -174,7 +177,7 @@ public final class ImportCommand extends MetaServerRequestCommand {
     if (lacksToken(target.mount()) && MountControlClient.of(target.mount()).isAuthenticated()) {
       return importWithoutToken(from, target, patterns);
     }
-    try (AdminClient client = connect()) {
+    try (AdminClient client = shareKeys.appliedTo(connect())) {
       Routing latest = client.route(targetFileSystem(), AdminClient.DEFAULT_TIMEOUT);
       ImportSource source = access.resolveForImport(latest, from);
       String own = ObjectKeys.prefix(latest.getFileSystem().getUuid());

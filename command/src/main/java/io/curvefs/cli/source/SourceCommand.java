@@ -9,6 +9,7 @@ import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.admin.support.TimeFormat;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
+import io.curvefs.cli.support.ShareKeysOption;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.text.TerminalEscaper;
@@ -140,10 +141,12 @@ public final class SourceCommand {
 
     @Mixin private SourceUserOptions users;
 
+    @Mixin private ShareKeysOption shareKeys;
+
     @Override
     public Integer call() throws IOException {
       S3Prefix typed = S3Prefix.parse(url);
-      try (AdminClient client = connect()) {
+      try (AdminClient client = shareKeys.appliedTo(connect())) {
         Routing latest = client.route(name, CommandTimeouts.SHORT_TIMEOUT);
         if (move.isMove()) {
           if (users.isGiven()) {

@@ -43,7 +43,9 @@ class AuthenticationTest {
   private Path token(Cluster cluster, String name, Object... options) throws IOException {
     String text =
         cluster
-            .members(LocalClusterArguments.line("token", "create", List.of(options)).toArray())
+            .members(
+                LocalClusterArguments.line("token", "create", "--share-keys", List.of(options))
+                    .toArray())
             .ok()
             .out();
     assertThat(text).matches("curvefs1_[-_A-Za-z0-9]+\n");
@@ -58,7 +60,7 @@ class AuthenticationTest {
   void a_mount_works_with_a_token_until_that_is_revoked_and_again_with_another()
       throws IOException {
     Cluster cluster = SharedCluster.get();
-    String name = SharedCluster.newFileSystem();
+    String name = SharedCluster.newFileSystemWithReadOnlyKeys();
     Path writer =
         token(cluster, "writer", "--fs", name, "--note", "of the test", "--expires", "1d");
     Path reader = token(cluster, "reader", "--fs", name, "--read-only");

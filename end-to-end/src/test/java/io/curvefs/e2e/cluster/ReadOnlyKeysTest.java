@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.Covers;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
@@ -27,6 +28,7 @@ class ReadOnlyKeysTest {
   private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
   @Test
+  @Covers("cluster check-upgrade")
   void a_read_only_token_works_with_keys_that_cannot_write(@TempDir Path directory)
       throws IOException {
     try (MemoryS3Server s3 = MemoryS3Server.start();
@@ -46,16 +48,13 @@ class ReadOnlyKeysTest {
       Mount writing = cluster.mount("train", "cache_size=0");
       Shell.bash(writing.root(), "echo content > file");
       writing.unmount();
-      assertThat(cluster.members("token", "create", "--read-only").ok().err())
-          .contains("receives the write keys of 'train'");
 
-      s3.denyWrites();
-      s3.clearRequests();
+      s3.denyWrites("reader");
       cluster
           .fs("set", "train", "--read-only-access-key=reader", "--read-only-secret-key=two")
           .ok();
       Shell.Result created = cluster.members("token", "create", "--fs=train", "--read-only").ok();
-      assertThat(created.err()).doesNotContain("warning");
+      s3.clearRequests(); // the test uploads
       Path token = Files.writeString(directory.resolve("token"), created.out());
 
       Mount reading = cluster.mount("train", "ro", "token_file=" + token);
@@ -69,8 +68,8 @@ class ReadOnlyKeysTest {
       assertThat(s3.writeRequests()).isEmpty();
 
       cluster.createFileSystem(Storage.BUCKET, "keyless", "--read-only-access-key=");
-      assertThat(cluster.members("token", "create", "--fs=keyless", "--read-only").ok().err())
-          .doesNotContain("warning");
+      cluster.members("token", "create", "--fs=keyless", "--read-only").ok();
+      assertThat(cluster.members("check-upgrade").ok().out()).startsWith("nothing will be refused");
     }
   }
 

@@ -69,16 +69,17 @@ class InspectionCommandsTest {
   @Test
   void a_token_that_only_reads_may_ask_everything_and_neither_delete_nor_compact(
       @TempDir Path directory) throws IOException {
-    String text = cluster.members("token", "create", "--fs", fileSystem, "--read-only").ok().out();
+    String name = SharedCluster.newFileSystemWithReadOnlyKeys();
+    String text = SharedCluster.newToken(name, "--read-only");
     Path token = Files.writeString(directory.resolve("token"), text);
-    List<Object> where = List.of(fileSystem, "--meta", cluster.addresses(), "--token-file", token);
+    List<Object> where = List.of(name, "--meta", cluster.addresses(), "--token-file", token);
 
     for (String question : List.of("info", "summary", "fsck", "gc", "compact --dry-run")) {
       assertThat(
               json(LocalClusterArguments.line(List.of(question.split(" ")), where).toArray())
                   .get("file_system")
                   .asString())
-          .isEqualTo(fileSystem);
+          .isEqualTo(name);
     }
     for (String change : List.of("gc --delete", "compact")) {
       assertThat(

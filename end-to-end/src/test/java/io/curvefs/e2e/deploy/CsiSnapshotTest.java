@@ -52,13 +52,13 @@ class CsiSnapshotTest {
 
   @BeforeAll
   static void start() throws IOException {
-    fileSystem = SharedCluster.newFileSystem(Storage.BUCKET);
+    fileSystem = SharedCluster.newFileSystemWithReadOnlyKeys();
     mount =
         SharedCluster.get()
             .mount(fileSystem, "attr_timeout=0", "entry_timeout=0", "list_snapshots");
     node = new KubeNode(SharedCluster.get());
     driver = node.startDriver();
-    kubelet = withToken("token", "create", "--fs", fileSystem);
+    kubelet = withToken(fileSystem);
   }
 
   @AfterAll
@@ -68,8 +68,8 @@ class CsiSnapshotTest {
     mount.unmount();
   }
 
-  private static Kubelet withToken(Object... command) {
-    return new Kubelet(node, SharedCluster.get().members(command).ok().out().strip());
+  private static Kubelet withToken(String name, String... options) {
+    return new Kubelet(node, SharedCluster.newToken(name, options));
   }
 
   private static String volume(String name, String script) {
@@ -221,7 +221,7 @@ class CsiSnapshotTest {
         .containsOnly(Status.Code.NOT_FOUND);
     assertThat(refusal(() -> kubelet.snapshot("large", fileSystem + "/")))
         .isEqualTo(Status.Code.ALREADY_EXISTS);
-    try (Kubelet reader = withToken("token", "create", "--fs", fileSystem, "--read-only")) {
+    try (Kubelet reader = withToken(fileSystem, "--read-only")) {
       assertThat(
               List.of(
                   refusal(() -> reader.snapshot("no", source)),
@@ -236,7 +236,7 @@ class CsiSnapshotTest {
   @Test
   void a_file_system_on_volumes_rejects_snapshots() {
     String other = SharedCluster.newFileSystem(Storage.VOLUME);
-    try (Kubelet caller = withToken("token", "create", "--fs", other)) {
+    try (Kubelet caller = withToken(other)) {
       assertThatThrownBy(() -> caller.snapshot("no", other + "/"))
           .hasMessageContaining("need a file system in a bucket");
     }

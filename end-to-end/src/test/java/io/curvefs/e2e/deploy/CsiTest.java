@@ -11,7 +11,6 @@ import io.curvefs.e2e.fixture.Kubelet;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
-import io.curvefs.e2e.fixture.Storage;
 import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.runtime.rpc.testing.FreePorts;
 import io.grpc.Status;
@@ -51,8 +50,8 @@ class CsiTest {
 
   @BeforeAll
   static void start() throws IOException {
-    fileSystem = SharedCluster.newFileSystem(Storage.BUCKET);
-    token = newToken("--fs", fileSystem);
+    fileSystem = SharedCluster.newFileSystemWithReadOnlyKeys();
+    token = SharedCluster.newToken(fileSystem);
     node = new KubeNode(SharedCluster.get());
     mounter = startMounter();
     driver = node.startDriver();
@@ -88,14 +87,6 @@ class CsiTest {
             return false; // the endpoint is moving to another mounter
           }
         });
-  }
-
-  private static String newToken(String... options) {
-    return SharedCluster.get()
-        .members(LocalClusterArguments.line("token", "create", List.of(options)).toArray())
-        .ok()
-        .out()
-        .strip();
   }
 
   private static String create(String name, long bytes) {
@@ -312,7 +303,7 @@ class CsiTest {
     Map<String, String> parameters = Map.of("fileSystem", fileSystem);
     try (Kubelet none = new Kubelet(node, "");
         Kubelet wrong = new Kubelet(node, "no token");
-        Kubelet reader = new Kubelet(node, newToken("--fs", fileSystem, "--read-only"))) {
+        Kubelet reader = new Kubelet(node, SharedCluster.newToken(fileSystem, "--read-only"))) {
       assertThat(
               List.of(
                   Kubelet.refusal(() -> none.create("v", MIB, parameters)),
@@ -354,7 +345,8 @@ class CsiTest {
         Kubelet withoutSecret = new Kubelet(other, "")) {
       other.startAlone(
           Files.writeString(
-              other.state().resolveSibling("token"), newToken("--fs", fileSystem, "--read-only")));
+              other.state().resolveSibling("token"),
+              SharedCluster.newToken(fileSystem, "--read-only")));
       Kubelet.Claim claim = withoutSecret.stage("readers:" + fileSystem + "/", "ro");
       Path target = withoutSecret.publish(claim, false);
       assertThat(other.runPod(target, "ls && touch new").err()).contains("Read-only file system");

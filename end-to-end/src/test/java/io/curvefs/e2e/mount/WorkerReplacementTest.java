@@ -46,9 +46,7 @@ class WorkerReplacementTest {
   void a_worker_restarts_on_a_host_that_has_changed() throws IOException {
     Cluster cluster = SharedCluster.get();
     Mount mount = cluster.unmounted(SharedCluster.newFileSystem());
-    Files.writeString(
-        directory.resolve("token"),
-        cluster.members("token", "create", "--fs", mount.fileSystem()).ok().out());
+    Files.writeString(directory.resolve("token"), SharedCluster.newToken(mount.fileSystem()));
     int port = FreePorts.pair();
     String script =
         """

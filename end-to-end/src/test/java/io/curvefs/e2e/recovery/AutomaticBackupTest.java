@@ -72,6 +72,7 @@ class AutomaticBackupTest {
   void startStore() throws IOException {
     s3 = MemoryS3Server.start();
     s3.bucket("data");
+    s3.denyWrites("SECRET-3");
     store = S3ObjectStore.open(s3.location("data"), S3ConnectionLimits.DEFAULTS);
   }
 
@@ -94,7 +95,8 @@ class AutomaticBackupTest {
             "--bucket=data",
             "--endpoint=" + s3.endpoint(),
             "--access-key=SECRET-1",
-            "--secret-key=SECRET-2");
+            "--secret-key=SECRET-2",
+            "--share-keys");
     return in.fs(Stream.concat(usual, Stream.of(options)).toArray());
   }
 
@@ -159,7 +161,7 @@ class AutomaticBackupTest {
         create(
             cluster, "train", "--read-only-access-key=SECRET-3", "--read-only-secret-key=SECRET-4");
     create(cluster, "neighbour");
-    cluster.members("token", "create", "--fs=train", "--note=SECRET-5").ok();
+    cluster.members("token", "create", "--fs=train", "--note=SECRET-5", "--share-keys").ok();
     Mount mount = cluster.mount("train");
     Shell.bash(mount.root(), "head -c 1M /dev/urandom > checkpoint-1");
     mount.unmount();

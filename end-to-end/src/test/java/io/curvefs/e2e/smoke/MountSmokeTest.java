@@ -202,7 +202,7 @@ class MountSmokeTest {
   @Test
   @Covers("csi")
   void the_csi_driver_creates_a_volume_and_publishes_it_to_a_pod() throws IOException {
-    String token = cluster.members("token", "create", "--fs", one.fileSystem()).ok().out().strip();
+    String token = SharedCluster.newToken(one.fileSystem());
     try (KubeNode node = new KubeNode(cluster)) {
       node.startMounter();
       node.startDriver();

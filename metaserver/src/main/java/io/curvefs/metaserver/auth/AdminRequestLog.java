@@ -196,7 +196,8 @@ final class AdminRequestLog {
     }
     FieldDescriptor field =
         CoordinateRequest.getDescriptor().findFieldByNumber(request.getKindCase().getNumber());
-    return request.getField(field) instanceof Message arguments ? kind + fields(arguments) : kind;
+    return (request.getField(field) instanceof Message arguments ? kind + fields(arguments) : kind)
+        + (request.getShareKeys() ? " share_keys=true" : "");
   }
 
   /** Formats the fields that are set and cannot be secret. Omits lists, except of numbers. */

@@ -14,6 +14,7 @@ import io.curvefs.metaserver.coordinator.filesystem.ImportSourceRequestHandler;
 import io.curvefs.metaserver.coordinator.filesystem.SiteRequestHandler;
 import io.curvefs.metaserver.coordinator.filesystem.SmallWritesJob;
 import io.curvefs.metaserver.coordinator.filesystem.SmallWritesRequestHandler;
+import io.curvefs.metaserver.coordinator.filesystem.StorageKeyGuard;
 import io.curvefs.metaserver.coordinator.filesystem.VolumeRequestHandler;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
@@ -62,6 +63,7 @@ import org.jspecify.annotations.Nullable;
 public final class CoordinatorService {
 
   private final Coordinator coordinator;
+  private final CoordinatorJobRunner jobs;
   private final FileSystemRequestHandler fileSystems;
   private final BucketRequestHandler buckets;
   private final SessionRequestHandler sessions;
@@ -105,6 +107,7 @@ public final class CoordinatorService {
     this.tokens = new TokenService(coordinator, key);
     this.rotation = new KeyRotationHandler(coordinator, tokens);
     this.coordinator = coordinator;
+    this.jobs = jobs;
     this.fileSystems = new FileSystemRequestHandler(coordinator, jobs);
     this.buckets = new BucketRequestHandler(coordinator, jobs);
     this.smallWrites = new SmallWritesRequestHandler(coordinator, smallWrites);
@@ -148,6 +151,7 @@ public final class CoordinatorService {
       LeaderTerm leaderTerm, CoordinateRequest request) throws ErrorCodeException {
     CoordinatorAccessPolicy.require(request, coordinator.tables());
     CallerIdentity caller = request.getCaller();
+    StorageKeyGuard keys = new StorageKeyGuard(coordinator, jobs, request);
     return switch (request.getKindCase()) {
       case GET_ROUTING ->
           coordinator.query(
@@ -171,12 +175,13 @@ public final class CoordinatorService {
                       tables,
                       selectFileSystems(tables, request.getRankJobs().getFileSystem(), caller),
                       request.getRankJobs()));
-      case CREATE_TOKEN -> tokens.create(leaderTerm, request.getCreateToken(), caller);
+      case CREATE_TOKEN ->
+          keys.createToken(() -> tokens.create(leaderTerm, request.getCreateToken(), caller));
       case RECORD_KEY -> rotation.recordKey(leaderTerm, caller);
       case END_GRACE -> rotation.endGrace(leaderTerm);
       case LIST_TOKENS -> tokens.list();
       case REVOKE_TOKEN -> tokens.revoke(leaderTerm, request.getRevokeToken());
-      case CREATE_FS -> fileSystems.create(leaderTerm, request.getCreateFs());
+      case CREATE_FS -> fileSystems.create(leaderTerm, request.getCreateFs(), keys);
       case DELETE_FS -> {
         String name = request.getDeleteFs().getName();
         backups.requireNoLaterHistory(coordinator.tables().fileSystem(name));
@@ -211,7 +216,7 @@ public final class CoordinatorService {
       case REMOVE_CACHE_CLUSTER ->
           cacheClusters.remove(leaderTerm, request.getRemoveCacheCluster());
       case BIND_CACHE_CLUSTER -> cacheClusters.bind(leaderTerm, request.getBindCacheCluster());
-      case PUT_SITE -> sites.put(leaderTerm, request.getPutSite());
+      case PUT_SITE -> sites.put(leaderTerm, request.getPutSite(), keys);
       case REMOVE_SITE -> sites.remove(leaderTerm, request.getRemoveSite());
       case LIST_SITES ->
           coordinator.query(
@@ -245,20 +250,22 @@ public final class CoordinatorService {
               tables ->
                   backups.checkOldVersions(
                       tables.requireFileSystem(request.getCheckOldVersions())));
-      case SET_BUCKET_KEYS -> buckets.setKeys(leaderTerm, request.getSetBucketKeys());
-      case SET_READ_ONLY_KEYS -> buckets.setReadOnlyKeys(leaderTerm, request.getSetReadOnlyKeys());
+      case SET_BUCKET_KEYS -> buckets.setKeys(leaderTerm, request.getSetBucketKeys(), keys);
+      case SET_READ_ONLY_KEYS ->
+          buckets.setReadOnlyKeys(leaderTerm, request.getSetReadOnlyKeys(), keys);
       case SET_BUCKET ->
           coordinator.read(
               tables -> {
                 smallWrites.requireDrainedForRelease(tables, request.getSetBucket());
-                return buckets.setBucket(leaderTerm, request.getSetBucket());
+                return buckets.setBucket(leaderTerm, request.getSetBucket(), keys);
               });
       case SET_SMALL_WRITES ->
           coordinator.read(
               tables -> smallWrites.set(leaderTerm, tables, request.getSetSmallWrites()));
-      case PUT_SOURCE -> sources.put(leaderTerm, request.getPutSource(), caller.getGrant());
+      case PUT_SOURCE -> sources.put(leaderTerm, request.getPutSource(), caller.getGrant(), keys);
       case REMOVE_SOURCE -> sources.remove(leaderTerm, request.getRemoveSource());
-      case MOVE_SOURCES -> sources.move(leaderTerm, request.getMoveSources(), caller.getGrant());
+      case MOVE_SOURCES ->
+          sources.move(leaderTerm, request.getMoveSources(), caller.getGrant(), keys);
       case VIEW -> views.handle(leaderTerm, request.getView());
       case MOVE_REPLICA -> moves.handle(leaderTerm, request.getMoveReplica());
       case SPLIT_GROUP -> splits.handle(leaderTerm, request.getSplitGroup());

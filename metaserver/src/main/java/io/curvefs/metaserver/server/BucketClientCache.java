@@ -7,6 +7,7 @@ import io.curvefs.metaserver.gc.ObjectStoreProvider;
 import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.objectstore.BucketOwnership;
+import io.curvefs.objectstore.KeyProbe;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
@@ -149,6 +150,18 @@ final class BucketClientCache
   }
 
   @Override
+  public void unclaim(FileSystem fileSystem) throws IOException {
+    try (ObjectStore store = open(fileSystem.getObjectStore())) {
+      store.delete(List.of(ObjectKeys.marker(fileSystem.getUuid())));
+    }
+  }
+
+  @Override
+  public KeyProbe keyProbe() {
+    return factory.keyProbe();
+  }
+
+  @Override
   public ObjectStoreConfig verifyNewLocation(FileSystem fileSystem, ObjectStoreConfig next)
       throws IOException {
     String uuid = fileSystem.getUuid();
@@ -174,15 +187,6 @@ final class BucketClientCache
         .setAccessKey(keys.getAccessKey())
         .setSecretKey(keys.getSecretKey())
         .build();
-  }
-
-  @Override
-  public void verifyListable(FileSystem fileSystem, BucketKeys keys) throws IOException {
-    try {
-      factory.detectAddressingStyle(withKeys(fileSystem, keys), fileSystem.getUuid());
-    } catch (IllegalArgumentException e) {
-      throw new IOException(e.getMessage(), e);
-    }
   }
 
   @Override

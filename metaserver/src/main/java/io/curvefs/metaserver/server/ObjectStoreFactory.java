@@ -1,10 +1,12 @@
 package io.curvefs.metaserver.server;
 
+import io.curvefs.objectstore.KeyProbe;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.s3.AddressingStyleDetector;
 import io.curvefs.objectstore.s3.BucketFeatureDetector;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
+import io.curvefs.objectstore.s3.S3KeyProbe;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.proto.ObjectStoreConfig;
 import java.io.IOException;
@@ -53,6 +55,11 @@ public interface ObjectStoreFactory {
   default ObjectStoreConfig detectFeatures(ObjectStoreConfig config, String uuid)
       throws IOException {
     return config;
+  }
+
+  /** Is used only for the stored keys of a file system that has tokens or read-only keys. */
+  default KeyProbe keyProbe() {
+    return new S3KeyProbe();
   }
 
   /** Fails without retrying if the bucket cannot be listed. */

@@ -17,6 +17,7 @@ import io.curvefs.metaserver.coordinator.membership.ServerDrainer;
 import io.curvefs.metaserver.coordinator.session.SessionExpiryJob;
 import io.curvefs.metaserver.coordinator.session.WriteBackEnabler;
 import io.curvefs.metaserver.session.LeasePeriods;
+import io.curvefs.objectstore.KeyProbe;
 import io.curvefs.proto.BackUpNowRequest;
 import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.CacheCluster;
@@ -124,16 +125,28 @@ public abstract class CoordinatorFixture {
         }
 
         @Override
-        public void verifyListable(FileSystem fileSystem, BucketKeys keys) throws IOException {
-          if (keys.getSecretKey().equals("wrong")) {
-            throw new IOException("access denied");
-          }
+        public void unclaim(FileSystem fileSystem) {
+          objects.remove(fileSystem.getName());
+        }
+
+        @Override
+        public KeyProbe keyProbe() {
+          return new KeyProbe() {
+            @Override
+            public boolean canRead(ObjectStoreConfig store, String key) {
+              return true;
+            }
+
+            @Override
+            public boolean canWrite(ObjectStoreConfig store, String prefix) {
+              return !store.getAccessKey().equals("reader");
+            }
+          };
         }
 
         @Override
         public void verifyReadable(FileSystem fileSystem, BucketKeys keys) throws IOException {
-          verifyListable(fileSystem, keys);
-          if (keys.getSecretKey().equals("list-only")) {
+          if (keys.getSecretKey().equals("wrong")) {
             throw new IOException("access denied");
           }
         }

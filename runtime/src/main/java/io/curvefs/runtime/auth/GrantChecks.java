@@ -4,6 +4,8 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.Grant;
+import io.curvefs.proto.IssuedToken;
+import io.curvefs.proto.KeyStatus;
 import io.curvefs.proto.SessionOwners;
 
 /**
@@ -48,6 +50,18 @@ public final class GrantChecks {
    */
   public static boolean hasExpired(Grant grant, long seconds) {
     return grant.getExpires() != 0 && grant.getExpires() <= seconds;
+  }
+
+  /**
+   * Whether the cluster still accepts a token.
+   *
+   * @param seconds as for {@link #hasExpired}
+   */
+  public static boolean isUsable(IssuedToken token, KeyStatus key, long seconds) {
+    int rotations = key.getGeneration() - token.getGrant().getKeyGeneration();
+    return !token.getRevoked()
+        && !hasExpired(token.getGrant(), seconds)
+        && (rotations <= 0 || (rotations == 1 && key.getOldTokensUntil() != 0));
   }
 
   /** Returns the token's name for use in messages. */

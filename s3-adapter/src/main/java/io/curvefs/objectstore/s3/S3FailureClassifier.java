@@ -151,6 +151,18 @@ final class S3FailureClassifier {
     return response != null && code(response).equals("AccessDenied");
   }
 
+  /**
+   * Whether the store itself has refused these keys. A proxy's page has no error code, and a wrong
+   * clock fails the requests of any keys.
+   */
+  static boolean deniesKeys(ObjectStoreException failure) {
+    AwsServiceException response = find(failure, AwsServiceException.class);
+    return failure.kind() == Kind.ACCESS_DENIED
+        && response != null
+        && !code(response).isEmpty()
+        && !code(response).equals("RequestTimeTooSkewed");
+  }
+
   /** Whether the store has asked the client to slow down. */
   static boolean isThrottling(ObjectStoreException failure) {
     AwsServiceException response = find(failure, AwsServiceException.class);

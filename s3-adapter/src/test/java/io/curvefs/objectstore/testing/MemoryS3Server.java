@@ -73,6 +73,7 @@ public final class MemoryS3Server implements AutoCloseable {
   private volatile S3Credentials.StaticKeys keys;
   private volatile BatchDeleteHook batchDeleteHook = keys -> Map.of();
   private volatile boolean deniesWrites;
+  private final Set<String> readOnlyKeys = ConcurrentHashMap.newKeySet();
   private volatile int pageSize = 1000;
 
   private MemoryS3Server(HttpServer server) {
@@ -113,6 +114,11 @@ public final class MemoryS3Server implements AutoCloseable {
   /** From now on, treats all credentials as read-only. */
   public void denyWrites() {
     deniesWrites = true;
+  }
+
+  /** From now on, treats one access key as read-only. */
+  public void denyWrites(String accessKey) {
+    readOnlyKeys.add(accessKey);
   }
 
   public void enable(Quirk quirk) {
@@ -177,7 +183,7 @@ public final class MemoryS3Server implements AutoCloseable {
     if (bucket == null) {
       throw new S3ErrorResponse(404, "NoSuchBucket");
     }
-    if (deniesWrites && request.isWrite()) {
+    if (request.isWrite() && (deniesWrites || readOnlyKeys.contains(request.accessKey()))) {
       throw new S3ErrorResponse(403, "AccessDenied");
     }
     return bucket;

@@ -59,6 +59,7 @@ public final class AdminClient implements AutoCloseable {
   private final LeaderClient leaders;
   private volatile Routing routing = Routing.getDefaultInstance();
   private volatile boolean isClusterChecked;
+  private volatile boolean sharesKeys;
 
   /** Creates a client that uses the current user's tokens. */
   public AdminClient(List<HostPort> servers) {
@@ -120,7 +121,7 @@ public final class AdminClient implements AutoCloseable {
               call(
                   COORDINATOR,
                   RpcMethod.COORDINATE,
-                  request.build(),
+                  request.setShareKeys(sharesKeys).build(),
                   CoordinateReply.class,
                   timeout));
     } catch (ErrorCodeException e) {
@@ -131,6 +132,11 @@ public final class AdminClient implements AutoCloseable {
       isClusterChecked = true;
     }
     return reply;
+  }
+
+  /** Sets {@code CoordinateRequest.share_keys} in all further requests. */
+  public void shareKeys() {
+    sharesKeys = true;
   }
 
   /** Calls the coordinator with the default timeout. */

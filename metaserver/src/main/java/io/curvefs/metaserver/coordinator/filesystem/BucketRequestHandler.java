@@ -6,6 +6,7 @@ import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
+import io.curvefs.metaserver.coordinator.table.ObjectStoreChanges;
 import io.curvefs.metaserver.coordinator.table.ReadOnlyKeyChanges;
 import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.objectstore.S3RequestOptions;
@@ -48,7 +49,7 @@ public final class BucketRequestHandler {
 
   /** Changes a file system's bucket credentials after verifying that they work. */
   public CompletableFuture<CoordinateReply> setKeys(
-      LeaderTerm leaderTerm, SetBucketKeysRequest request) {
+      LeaderTerm leaderTerm, SetBucketKeysRequest request, StorageKeyGuard keys) {
     ObjectStoreUpdate next =
         fileSystem -> {
           FileSystem.Builder changed = fileSystem.toBuilder();
@@ -59,16 +60,17 @@ public final class BucketRequestHandler {
           return buckets.claim(changed.build());
         };
     return jobs.runDeduplicated(
-        request, () -> setObjectStore(leaderTerm, request.getFileSystem(), next, List.of()));
+        request, () -> setObjectStore(leaderTerm, request.getFileSystem(), next, List.of(), keys));
   }
 
-  /** Sets or removes the keys for read-only tokens, after verifying that new ones can read. */
+  /** Sets or removes the keys for read-only tokens, after verifying that new ones only read. */
   public CompletableFuture<CoordinateReply> setReadOnlyKeys(
-      LeaderTerm leaderTerm, SetReadOnlyKeysRequest request) {
-    return jobs.runDeduplicated(request, () -> changeReadOnlyKeys(leaderTerm, request));
+      LeaderTerm leaderTerm, SetReadOnlyKeysRequest request, StorageKeyGuard keys) {
+    return jobs.runDeduplicated(request, () -> changeReadOnlyKeys(leaderTerm, request, keys));
   }
 
-  private void changeReadOnlyKeys(LeaderTerm leaderTerm, SetReadOnlyKeysRequest request)
+  private void changeReadOnlyKeys(
+      LeaderTerm leaderTerm, SetReadOnlyKeysRequest request, StorageKeyGuard keys)
       throws IOException {
     CoordinatorTables tables = jobs.readTables();
     FileSystem fileSystem = tables.requireFileSystem(request.getFileSystem());
@@ -77,6 +79,8 @@ public final class BucketRequestHandler {
     }
     CoordinatorChange.Builder change = ReadOnlyKeyChanges.validated(request, fileSystem);
     ReadOnlyKeyChanges.verify(buckets::verifyReadable, fileSystem, request.getKeys());
+    keys.requireSafe(
+        tables, ReadOnlyKeyChanges.after(change.getSetReadOnlyKeys(), fileSystem).build());
     if (steps.propose(leaderTerm, change).getKind() != CoordinatorOutcome.Kind.DONE) {
       throw coordinator.tables().noSuchFileSystem(fileSystem.getName());
     }
@@ -88,7 +92,7 @@ public final class BucketRequestHandler {
    * If the file system is identified by the address of one, it takes ownership of them again.
    */
   public CompletableFuture<CoordinateReply> setBucket(
-      LeaderTerm leaderTerm, SetBucketRequest request) {
+      LeaderTerm leaderTerm, SetBucketRequest request, StorageKeyGuard keys) {
     UnownedBucketMarker parked = UnownedBucketMarker.parse(request.getBucket());
     if (parked != null) {
       return jobs.runDeduplicated(
@@ -106,7 +110,7 @@ public final class BucketRequestHandler {
         request,
         () ->
             setObjectStore(
-                leaderTerm, request.getFileSystem(), next, request.getMovedSourcesList()));
+                leaderTerm, request.getFileSystem(), next, request.getMovedSourcesList(), keys));
   }
 
   /** Releases a file system's objects without contacting the bucket, which may be unavailable. */
@@ -170,7 +174,8 @@ public final class BucketRequestHandler {
       LeaderTerm leaderTerm,
       String address,
       ObjectStoreUpdate next,
-      List<ImportSource> movedSources)
+      List<ImportSource> movedSources,
+      StorageKeyGuard keys)
       throws IOException {
     CoordinatorTables tables = jobs.readTables();
     FileSystem fileSystem = FileSystemRequestHandler.addressed(tables, address);
@@ -188,6 +193,7 @@ public final class BucketRequestHandler {
     }
     ObjectStoreConfig store = ObjectStoreUpdate.checked(next, fileSystem);
     ReadOnlyKeyChanges.requireDistinct(fileSystem.getReadOnlyKeys(), store);
+    keys.requireSafe(tables, ObjectStoreChanges.after(fileSystem, store, movedSources).build());
     propose(leaderTerm, fileSystem, store, movedSources);
   }
 

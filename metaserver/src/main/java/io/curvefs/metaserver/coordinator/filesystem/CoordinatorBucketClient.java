@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.coordinator.filesystem;
 
+import io.curvefs.objectstore.KeyProbe;
 import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
@@ -16,6 +17,9 @@ public interface CoordinatorBucketClient {
    */
   ObjectStoreConfig claim(FileSystem fileSystem) throws IOException;
 
+  /** Deletes the marker that {@link #claim} has written for a file system that is not created. */
+  void unclaim(FileSystem fileSystem) throws IOException;
+
   /**
    * Verifies that another location has the file system's objects, and that objects there can be
    * written, read and deleted.
@@ -28,18 +32,14 @@ public interface CoordinatorBucketClient {
       throws IOException;
 
   /**
-   * Verifies that other keys can list a bucket that has not been claimed yet. Writes nothing.
-   *
-   * @throws IOException as for {@link #claim}
-   */
-  void verifyListable(FileSystem fileSystem, BucketKeys keys) throws IOException;
-
-  /**
    * Verifies that other keys can list and read the file system's objects. Writes nothing.
    *
    * @throws IOException as for {@link #claim}
    */
   void verifyReadable(FileSystem fileSystem, BucketKeys keys) throws IOException;
+
+  /** Returns what tests the keys that tokens receive. */
+  KeyProbe keyProbe();
 
   /**
    * Deletes a bounded number of the file system's objects.

@@ -67,7 +67,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
   private final Map<Integer, Long> backoffUntil = new HashMap<>();
 
   /**
-   * In-flight creations by UUID, and bucket changes by request. Deduplicates the retries of clients
+   * In-flight creations by UUID, and other changes by request. Deduplicates the retries of clients
    * that wait for a long time.
    */
   private final Map<Object, CompletableFuture<CoordinateReply>> inFlight =
@@ -219,13 +219,18 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
 
   /** Runs a job, or joins the one already in flight under the same key. */
   CompletableFuture<CoordinateReply> runDeduplicated(Object key, JobStepRunner.RetryableTask job) {
-    Callable<CoordinateReply> done =
+    return callDeduplicated(
+        key,
         () -> {
           job.run();
           return CoordinateReply.getDefaultInstance();
-        };
+        });
+  }
+
+  /** Like {@link #runDeduplicated}, for a job that has a result. */
+  CompletableFuture<CoordinateReply> callDeduplicated(Object key, Callable<CoordinateReply> job) {
     CompletableFuture<CoordinateReply> reply =
-        inFlight.computeIfAbsent(key, asked -> onThread(done));
+        inFlight.computeIfAbsent(key, asked -> onThread(job));
     reply.whenComplete((answer, failure) -> inFlight.remove(key, reply));
     return reply;
   }

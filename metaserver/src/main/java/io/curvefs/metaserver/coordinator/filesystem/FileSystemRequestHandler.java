@@ -54,11 +54,13 @@ public final class FileSystemRequestHandler {
   }
 
   /** Creates a file system. Completes when it can be mounted. */
-  public CompletableFuture<CoordinateReply> create(LeaderTerm leaderTerm, CreateFsRequest request) {
-    return jobs.runDeduplicated(request.getUuid(), () -> make(leaderTerm, request));
+  public CompletableFuture<CoordinateReply> create(
+      LeaderTerm leaderTerm, CreateFsRequest request, StorageKeyGuard keys) {
+    return jobs.runDeduplicated(request.getUuid(), () -> make(leaderTerm, request, keys));
   }
 
-  private void make(LeaderTerm leaderTerm, CreateFsRequest request) throws IOException {
+  private void make(LeaderTerm leaderTerm, CreateFsRequest request, StorageKeyGuard keys)
+      throws IOException {
     ResourceNames.requireValid(request.getName(), "file system");
     validateTrashSeconds(request.getTrashSeconds());
     CoordinatorTables tables = jobs.readTables();
@@ -83,19 +85,14 @@ public final class FileSystemRequestHandler {
     FileSystem wanted = newFileSystem(request, tables.groups());
     if (wanted.hasReadOnlyKeys()) {
       ReadOnlyKeyChanges.validate(wanted.getReadOnlyKeys(), wanted);
-      // before the claim, so that wrong keys leave no marker object behind
-      ReadOnlyKeyChanges.verify(buckets::verifyListable, wanted, wanted.getReadOnlyKeys());
     }
     if (wanted.hasVolumeStorage()) {
       VolumeRequestHandler.require(
           VolumeRules.problem(wanted.getVolumeStorage(), tables.fileSystems()));
     } else if (UnownedBucketMarker.of(wanted) == null) {
-      // if detached, the loader has already checked the bucket
-      wanted =
-          wanted.toBuilder()
-              .setObjectStore(ObjectStoreUpdate.checked(buckets::claim, wanted))
-              .build();
-      ReadOnlyKeyChanges.verify(buckets::verifyReadable, wanted, wanted.getReadOnlyKeys());
+      wanted = claim(wanted, tables, keys);
+    } else {
+      keys.requireSafe(tables, wanted); // the loader has already checked the bucket
     }
     if (request.getSmallWrites() && SmallWritesStates.isEligible(wanted)) {
       wanted = SmallWritesChanges.enabledFromStart(wanted);
@@ -114,6 +111,27 @@ public final class FileSystemRequestHandler {
       throw new ErrorCodeException(ErrorCode.BAD_VOLUME, outcome.getDetail());
     }
     jobs.makePartitions(leaderTerm, wanted.toBuilder().setId(outcome.getId()).build());
+  }
+
+  /** Writes the marker, on which all other keys are then tested. */
+  private FileSystem claim(FileSystem wanted, CoordinatorTables tables, StorageKeyGuard keys)
+      throws ErrorCodeException {
+    FileSystem claimed =
+        wanted.toBuilder()
+            .setObjectStore(ObjectStoreUpdate.checked(buckets::claim, wanted))
+            .build();
+    try {
+      ReadOnlyKeyChanges.verify(buckets::verifyReadable, claimed, claimed.getReadOnlyKeys());
+      keys.requireSafe(tables, claimed);
+      return claimed;
+    } catch (ErrorCodeException e) {
+      try {
+        buckets.unclaim(claimed);
+      } catch (IOException second) {
+        e.addSuppressed(second);
+      }
+      throw e;
+    }
   }
 
   /**

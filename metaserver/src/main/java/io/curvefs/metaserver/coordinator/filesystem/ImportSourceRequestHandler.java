@@ -5,6 +5,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
+import io.curvefs.metaserver.coordinator.table.ImportSourceChanges;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.proto.CoordinateReply;
@@ -27,10 +28,11 @@ import java.security.SecureRandom;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.UnaryOperator;
 
 /**
- * Handles the requests that register, move and remove import sources. The metaservers only store a
- * source; the client has checked that it can be read. Thread-safe.
+ * Handles the requests that register, move and remove import sources. The client has checked that a
+ * source can be read. Thread-safe.
  */
 public record ImportSourceRequestHandler(Coordinator coordinator) {
   private static final int NONCE_BYTES = 16;
@@ -43,7 +45,10 @@ public record ImportSourceRequestHandler(Coordinator coordinator) {
   private static final SecureRandom RANDOM = new SecureRandom();
 
   public CompletableFuture<CoordinateReply> put(
-      Coordinator.LeaderTerm leaderTerm, PutSourceRequest request, Grant grant)
+      Coordinator.LeaderTerm leaderTerm,
+      PutSourceRequest request,
+      Grant grant,
+      StorageKeyGuard keys)
       throws ErrorCodeException {
     ImportSource given = request.getSource().toBuilder().clearUsers().build();
     validate(given);
@@ -92,13 +97,20 @@ public record ImportSourceRequestHandler(Coordinator coordinator) {
           PutSource.Builder put =
               PutSource.newBuilder().setFileSystem(fileSystem.getId()).setSource(source);
           CoordinatorChange.Builder change = CoordinatorChange.newBuilder().setPutSource(put);
-          return coordinator.propose(
-              leaderTerm, change, outcome -> stored(outcome, name, source.build()));
+          return keys.change(
+              fileSystem,
+              adding(List.of(given)),
+              () ->
+                  coordinator.propose(
+                      leaderTerm, change, outcome -> stored(outcome, name, source.build())));
         });
   }
 
   public CompletableFuture<CoordinateReply> move(
-      Coordinator.LeaderTerm leaderTerm, MoveSourcesRequest request, Grant grant) {
+      Coordinator.LeaderTerm leaderTerm,
+      MoveSourcesRequest request,
+      Grant grant,
+      StorageKeyGuard keys) {
     String name = request.getFileSystem();
     return coordinator.read(
         tables -> {
@@ -108,11 +120,22 @@ public record ImportSourceRequestHandler(Coordinator coordinator) {
                   .setFileSystem(fileSystem.getId())
                   .addAllSources(targets(fileSystem, request.getSourcesList(), grant));
           validateMove(fileSystem, request.getSourcesList(), tables);
-          return coordinator.change(
-              leaderTerm,
-              CoordinatorChange.newBuilder().setMoveSources(move),
-              outcome -> coordinator.tables().noSuchFileSystem(name));
+          return keys.change(
+              fileSystem,
+              adding(move.getSourcesList()),
+              () ->
+                  coordinator.change(
+                      leaderTerm,
+                      CoordinatorChange.newBuilder().setMoveSources(move),
+                      outcome -> coordinator.tables().noSuchFileSystem(name)));
         });
+  }
+
+  /** The guard tests only what is new, so the sources that these replace may remain. */
+  private static UnaryOperator<FileSystem> adding(List<ImportSource> sources) {
+    return fileSystem ->
+        ImportSourceChanges.withInheritedKeys(fileSystem.toBuilder().addAllSources(sources))
+            .build();
   }
 
   /** A moved source keeps its users. Unless an admin moves it, it records the caller's token. */

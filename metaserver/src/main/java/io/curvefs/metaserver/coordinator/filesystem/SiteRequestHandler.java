@@ -27,14 +27,15 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Handles requests about sites. The coordinator never contacts a site's addresses, which may be
- * reachable only from the site. Non-blocking. Thread-safe.
+ * Handles requests about sites. A site's addresses may be reachable only from the site, so only the
+ * {@link StorageKeyGuard} contacts one. Non-blocking. Thread-safe.
  */
 public record SiteRequestHandler(Coordinator coordinator) {
   /** Every mount receives all sites of its file system. */
   static final int SITES_MAX = 100;
 
-  public CompletableFuture<CoordinateReply> put(LeaderTerm term, PutSiteRequest request) {
+  public CompletableFuture<CoordinateReply> put(
+      LeaderTerm term, PutSiteRequest request, StorageKeyGuard keys) {
     Site site = request.getSite();
     return coordinator.read(
         tables -> {
@@ -45,21 +46,25 @@ public record SiteRequestHandler(Coordinator coordinator) {
                   .setFileSystem(fileSystem.getId())
                   .setSite(site)
                   .setReplace(request.getReplace());
-          return coordinator.change(
-              term,
-              CoordinatorChange.newBuilder().setPutSite(put),
-              outcome ->
-                  switch (outcome.getKind()) {
-                    case NO_CACHE_CLUSTER ->
-                        CacheClusterRequestHandler.noSuch(
-                            site.getCacheCluster(), coordinator.tables());
-                    case NAME_TAKEN ->
-                        new ErrorCodeException(
-                            ErrorCode.NAME_TAKEN,
-                            "site '%s' already exists with other settings: use --replace to change them"
-                                .formatted(site.getName()));
-                    default -> coordinator.tables().noSuchFileSystem(fileSystem.getName());
-                  });
+          return keys.change(
+              fileSystem,
+              latest -> latest.toBuilder().addSites(site).build(),
+              () ->
+                  coordinator.change(
+                      term,
+                      CoordinatorChange.newBuilder().setPutSite(put),
+                      outcome ->
+                          switch (outcome.getKind()) {
+                            case NO_CACHE_CLUSTER ->
+                                CacheClusterRequestHandler.noSuch(
+                                    site.getCacheCluster(), coordinator.tables());
+                            case NAME_TAKEN ->
+                                new ErrorCodeException(
+                                    ErrorCode.NAME_TAKEN,
+                                    "site '%s' already exists with other settings: use --replace to change them"
+                                        .formatted(site.getName()));
+                            default -> coordinator.tables().noSuchFileSystem(fileSystem.getName());
+                          }));
         });
   }
 

@@ -264,15 +264,7 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
     }
     put(
         rows,
-        ImportSourceChanges.withInheritedKeys(
-            SmallWritesChanges.disabledIfIneligible(
-                fileSystem.toBuilder()
-                    .setObjectStore(set.getObjectStore())
-                    .clearSites()
-                    .addAllSites(SiteChanges.afterRotation(fileSystem, set.getObjectStore()))
-                    .clearSources()
-                    .addAllSources(
-                        ImportSourceChanges.afterMoves(fileSystem, set.getMovedSourcesList())))));
+        ObjectStoreChanges.after(fileSystem, set.getObjectStore(), set.getMovedSourcesList()));
     nextEpoch(tables, rows); // mounts need the new configuration
     return done(fileSystem.getId());
   }

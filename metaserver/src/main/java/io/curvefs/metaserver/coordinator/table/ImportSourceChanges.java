@@ -23,7 +23,7 @@ import java.util.List;
  * Applies changes to a file system's import sources in the state machine of group 0. Each change
  * increments the routing epoch, so that mounts learn of it. All changes are idempotent.
  */
-final class ImportSourceChanges {
+public final class ImportSourceChanges {
   /** Bounds the routing. Part of the meaning of {@link MoveSources}. */
   private static final int FORMER_LOCATIONS_MAX = 16;
 
@@ -137,7 +137,7 @@ final class ImportSourceChanges {
    * Copies the file system's keys to the sources that inherit them. A source at another endpoint
    * stops inheriting and keeps the keys that it has.
    */
-  static FileSystem.Builder withInheritedKeys(FileSystem.Builder fileSystem) {
+  public static FileSystem.Builder withInheritedKeys(FileSystem.Builder fileSystem) {
     ObjectStoreConfig own = fileSystem.getObjectStore();
     for (ImportSource.Builder source : fileSystem.getSourcesBuilderList()) {
       if (source.getInheritsKeys()

@@ -46,7 +46,7 @@ public final class ReadOnlyKeyChanges {
     requireDistinct(keys, fileSystem.getObjectStore());
   }
 
-  /** One of the checks of {@code CoordinatorBucketClient}. */
+  /** See {@code CoordinatorBucketClient.verifyReadable}. */
   public interface KeyCheck {
     void run(FileSystem fileSystem, BucketKeys keys) throws IOException;
   }
@@ -80,17 +80,19 @@ public final class ReadOnlyKeyChanges {
     }
   }
 
+  /** Returns the file system as a change leaves it. */
+  public static FileSystem.Builder after(SetReadOnlyKeys set, FileSystem fileSystem) {
+    FileSystem.Builder changed = fileSystem.toBuilder().clearReadOnlyKeys();
+    return set.hasKeys() ? changed.setReadOnlyKeys(set.getKeys()) : changed;
+  }
+
   /** Applies a change in the state machine of group 0. Idempotent. */
   static CoordinatorOutcome set(SetReadOnlyKeys set, CoordinatorTables tables, WriteSet rows) {
     FileSystem fileSystem = tables.fileSystem(set.getFileSystem());
     if (fileSystem == null) {
       return CoordinatorStateMachine.outcome(CoordinatorOutcome.Kind.NOT_FOUND);
     }
-    FileSystem.Builder changed = fileSystem.toBuilder().clearReadOnlyKeys();
-    if (set.hasKeys()) {
-      changed.setReadOnlyKeys(set.getKeys());
-    }
-    CoordinatorStateMachine.put(rows, changed);
+    CoordinatorStateMachine.put(rows, after(set, fileSystem));
     CoordinatorStateMachine.nextEpoch(tables, rows); // running mounts need the new keys
     return CoordinatorStateMachine.done(fileSystem.getId());
   }

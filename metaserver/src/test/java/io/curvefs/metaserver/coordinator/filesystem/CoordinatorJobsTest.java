@@ -60,9 +60,14 @@ class CoordinatorJobsTest extends CoordinatorFixture {
     bucketsAnswer = new CountDownLatch(1);
     CreateFsRequest request = CreateFsRequest.newBuilder().setName("a").setUuid("a").build();
     Coordinator.LeaderTerm reign = Objects.requireNonNull(coordinator.leaderTerm());
+    StorageKeyGuard keys =
+        new StorageKeyGuard(
+            coordinator, fileSystems, CoordinateRequest.newBuilder().setCreateFs(request).build());
     List<CompletableFuture<CoordinateReply>> copies =
         Stream.generate(
-                () -> new FileSystemRequestHandler(coordinator, fileSystems).create(reign, request))
+                () ->
+                    new FileSystemRequestHandler(coordinator, fileSystems)
+                        .create(reign, request, keys))
             .limit(20)
             .toList();
     bucketsAnswer.countDown();

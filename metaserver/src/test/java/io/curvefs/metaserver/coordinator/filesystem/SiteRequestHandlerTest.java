@@ -111,7 +111,7 @@ class SiteRequestHandlerTest extends CoordinatorFixture {
     create(
         CreateFsRequest.newBuilder()
             .setName("a")
-            .setUuid("a")
+            .setUuid("00000000-0000-4000-8000-000000000001")
             .setCacheCluster("home")
             .setObjectStore(store("own", "writer")));
   }
@@ -187,7 +187,7 @@ class SiteRequestHandlerTest extends CoordinatorFixture {
         routing("a").getFileSystem().toBuilder()
             .setReadOnlyKeys(BucketKeys.newBuilder().setAccessKey("reader").setSecretKey("reader"))
             .build();
-    Grant reader = Grant.newBuilder().setReadOnly(true).build();
+    Grant reader = Grant.newBuilder().setReadOnly(true).setFileSystem(stored.getId()).build();
     assertThat(FileSystemSecrets.visibleTo(reader, stored).getSitesList())
         .extracting(site -> site.getReplica().getSecretKey())
         .containsExactly("replica-SECRET", "reader");

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.metaserver.coordinator.CoordinatorFixture;
+import io.curvefs.metaserver.coordinator.filesystem.FileSystemSecrets;
 import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.CoordinateRequest;
@@ -17,6 +18,7 @@ import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.PutSourceRequest;
 import io.curvefs.proto.SetBucketRequest;
 import io.curvefs.proto.SetReadOnlyKeysRequest;
+import io.curvefs.proto.Volume;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -64,7 +66,8 @@ class ReadOnlyKeyChangesTest extends CoordinatorFixture {
   }
 
   private FileSystem seenByReader() throws Exception {
-    return seenBy(Grant.newBuilder().setReadOnly(true));
+    int id = routing("a").getFileSystem().getId();
+    return seenBy(Grant.newBuilder().setReadOnly(true).setFileSystem(id).setFileSystemName("a"));
   }
 
   @BeforeEach
@@ -95,7 +98,8 @@ class ReadOnlyKeyChangesTest extends CoordinatorFixture {
         .containsExactlyInAnyOrder("reader-secret", "reader-secret", "other-secret");
     Grant.Builder own = Grant.newBuilder().setFileSystem(seen.getId()).setFileSystemName("a");
     assertThat(seenBy(own).getObjectStore()).isEqualTo(store("own", "writer").build());
-    assertThat(seenBy(own.setReadOnly(true))).isEqualTo(seen);
+    assertThatThrownBy(() -> seenBy(Grant.newBuilder().setReadOnly(true)))
+        .hasMessageContaining("'curvefs cluster token create --fs a --read-only'");
 
     FileSystem listed =
         ask(CoordinateRequest.newBuilder().setListFs(ListFsRequest.getDefaultInstance()))
@@ -115,7 +119,25 @@ class ReadOnlyKeyChangesTest extends CoordinatorFixture {
 
     removeKeys();
 
-    assertThat(seenByReader().getObjectStore().getSecretKey()).isEqualTo("new");
+    assertThatThrownBy(this::seenByReader).hasMessageContaining("'a' has no read-only keys");
+  }
+
+  @Test
+  void read_only_tokens_need_nothing_if_no_keys_are_stored_and_get_no_volume_password()
+      throws Exception {
+    Grant reader = Grant.newBuilder().setReadOnly(true).build();
+    FileSystem.Builder fileSystem = FileSystem.newBuilder().setName("b");
+    fileSystem.getObjectStoreBuilder().setBucket("own");
+    assertThat(FileSystemSecrets.refusal(reader, fileSystem.build())).isEmpty();
+
+    Volume.Builder volume =
+        fileSystem.clearObjectStore().getVolumeStorageBuilder().addVolumesBuilder();
+    volume.setUri("iscsi://host/target/1");
+    assertThat(FileSystemSecrets.refusal(reader, fileSystem.build())).isEmpty();
+    volume.setUri("iscsi://user%hidden@host/target/1");
+    assertThatThrownBy(() -> FileSystemSecrets.visibleTo(reader, fileSystem.build()))
+        .hasMessageContaining("passwords that can write")
+        .hasMessageNotContaining("hidden");
   }
 
   @Test
@@ -142,8 +164,7 @@ class ReadOnlyKeyChangesTest extends CoordinatorFixture {
     assertThatThrownBy(() -> create(request)).hasMessageContaining("must differ");
     request.getReadOnlyKeysBuilder().setAccessKey("reader");
     assertThatThrownBy(() -> create(request)).hasMessageContaining("cannot read the bucket");
-    request.getReadOnlyKeysBuilder().setSecretKey("list-only");
-    assertThatThrownBy(() -> create(request)).hasMessageContaining("cannot read the bucket");
+    assertThat(objects).containsExactly("a");
     assertThatThrownBy(() -> routing("b")).hasMessageContaining("'b'");
 
     request.getReadOnlyKeysBuilder().setSecretKey("reader-secret");
