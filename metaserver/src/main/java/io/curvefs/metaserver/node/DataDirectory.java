@@ -335,13 +335,23 @@ public final class DataDirectory implements AutoCloseable {
     Path file = root.resolve(IDENTITY);
     if (Files.exists(file)) {
       identity.load(new StringReader(IdentityChecksum.verified(file)));
-    } else if (Files.notExists(file) && !LocalFiles.list(root.resolve(GROUPS)).isEmpty()) {
+    } else if (Files.notExists(file) && hasGroupFiles(root)) {
       throw new IOException(
           ("%s is missing, but the directory has replicas, so it is damaged or was copied in part:"
                   + " put the file back, or copy the whole directory again. Without a copy, %s")
               .formatted(file, SEE_IDENTITY));
     }
     return identity;
+  }
+
+  /** An empty directory of a group is no replica. */
+  private static boolean hasGroupFiles(Path root) throws IOException {
+    for (Path entry : LocalFiles.list(root.resolve(GROUPS))) {
+      if (!Files.isDirectory(entry) || !LocalFiles.list(entry).isEmpty()) {
+        return true;
+      }
+    }
+    return false;
   }
 
   /**
