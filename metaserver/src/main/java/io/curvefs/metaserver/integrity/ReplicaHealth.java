@@ -77,7 +77,13 @@ public final class ReplicaHealth {
   /** Returns the watcher for a replica that is about to start. */
   public WatchedReplica watch(RaftGroupId group) {
     WatchedReplica replica =
-        new WatchedReplica(this, group, directory.group(group), !directory.has(group), scheduler);
+        new WatchedReplica(
+            this,
+            group,
+            directory.group(group),
+            !directory.has(group),
+            damaged.contains(group),
+            scheduler);
     running.put(group.value(), replica);
     return replica;
   }

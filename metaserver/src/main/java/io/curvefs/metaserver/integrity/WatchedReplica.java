@@ -87,15 +87,21 @@ public final class WatchedReplica implements ReplicaWatcher {
 
   /**
    * @param isNew whether the replica starts without rows
+   * @param isDamaged whether the replica is already known to be damaged
    */
   WatchedReplica(
-      ReplicaHealth server, RaftGroupId group, Path directory, boolean isNew, Scheduler scheduler) {
+      ReplicaHealth server,
+      RaftGroupId group,
+      Path directory,
+      boolean isNew,
+      boolean isDamaged,
+      Scheduler scheduler) {
     this.server = server;
     this.group = group;
     this.file = directory.resolve(FILE);
     this.scheduler = scheduler;
     this.startedNanos = scheduler.nanoTime();
-    this.startedDamaged = server.damaged().contains(group);
+    this.startedDamaged = isDamaged;
     ReplicaIntegrity.Builder first =
         isNew ? ReplicaIntegrity.newBuilder().setCopiedIndex(0) : read(file).toBuilder();
     this.result = first.setGroup(group.value()).build();

@@ -19,7 +19,7 @@ class WatchedReplicaTest {
   @TempDir Path directory;
 
   private WatchedReplica watch(boolean isNew) {
-    return new WatchedReplica(null, new RaftGroupId(1), directory, isNew, Scheduler.SYSTEM);
+    return new WatchedReplica(null, new RaftGroupId(1), directory, isNew, false, Scheduler.SYSTEM);
   }
 
   @Test
