@@ -22,7 +22,7 @@ final class SimulatedSharedCache {
   private final long clusterId;
   private final BooleanSupplier hasFaults;
   private final long capacityBytes;
-  private final double evictionChance;
+  private double evictionChance;
   private final Duration latencyMax;
   private final Map<SliceBlockId, ByteBuffer> values = new HashMap<>();
   private long outageEndNanos;
@@ -34,6 +34,11 @@ final class SimulatedSharedCache {
     capacityBytes = simulation.chance(0.1) ? 400_000 : 64 << 20;
     evictionChance = simulation.chance(0.5) ? 0.01 : 0.1;
     latencyMax = Duration.ofMillis(simulation.chance(0.7) ? 5 : 500);
+  }
+
+  /** Ends the random evictions, for a test that needs a value to stay. */
+  void keepValues() {
+    evictionChance = 0;
   }
 
   SharedCacheAccess open(SimulatedProcess process) {

@@ -23,6 +23,7 @@ class UnansweredCommitTest {
         test -> {
           InodeId file = test.create(InodeId.ROOT, "file", FileType.REGULAR);
           SimulatedSharedCache cache = new SimulatedSharedCache(test.simulation, 1, () -> false);
+          cache.keepValues();
           DataMount other =
               new DataMount(test.observer, Kernel.NONE, cache.open(test.simulation.driver()));
           SimulatedProcess host = test.simulation.newProcess("writer");
