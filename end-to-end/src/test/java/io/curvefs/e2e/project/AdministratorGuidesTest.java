@@ -151,7 +151,7 @@ class AdministratorGuidesTest {
     return run.page(PAGES + "install.md")
         .runElsewhere(block("install.md", "apt-get"), TRIAL, "apt-get install -y ./curvefs_")
         .runElsewhere(
-            block("install.md", "systemctl"), TRIAL, "systemctl enable curvefs-metaserver")
+            block("install.md", "systemctl"), TRIAL, "systemctl enable --now curvefs-metaserver")
         .runElsewhere(
             block("install.md", "ssh root@"), TRIAL, "cat /etc/curvefs/tokens.d/metaserver |");
   }
