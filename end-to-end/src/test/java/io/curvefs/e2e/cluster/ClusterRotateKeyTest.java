@@ -112,7 +112,10 @@ class ClusterRotateKeyTest {
             "the mark", SOON, () -> cluster.run(List.of("clients")).out().contains(" (old) "));
         assertThat(cluster.members("token", "list").ok().out())
             .containsPattern("train +write +old ");
-        assertThat(cluster.members("token", "create", "--admin", "--token-file", oldAdmin).oneLineError())
+        assertThat(
+                cluster
+                    .members("token", "create", "--admin", "--token-file", oldAdmin)
+                    .oneLineError())
             .contains("not an admin token any more");
         assertThat(cluster.members("rotate-key", "--grace", "9d").oneLineError()).contains("--end");
         addToken(cluster, tokens);
@@ -130,13 +133,14 @@ class ClusterRotateKeyTest {
               () -> cluster.metaserver(id).log().contains("the grace period has ended"));
         }
         assertThat(cluster.fs("list", "--token-file", oldAdmin).oneLineError())
-            .contains("was the cluster key rotated?");
+            .contains("was the cluster key rotated");
         assertThat(cluster.members("token", "list").ok().out())
             .containsPattern("train +write +retired ");
 
         Path admin =
             Files.writeString(
-                directory.resolve("admin"), cluster.members("token", "create", "--admin").ok().out());
+                directory.resolve("admin"),
+                cluster.members("token", "create", "--admin").ok().out());
         interruptedRotation(cluster, admin);
         cluster.metaserver(2).kill();
         cluster.startMetaserver(2);

@@ -103,7 +103,8 @@ public record ClusterKeyBootstrap(
             config.listen(),
             1,
             ConnectionAcceptor.unauthenticated(
-                (method, request, deadline) -> RpcErrors.failedWith(ErrorCode.BUSY, why.get())),
+                (method, request, deadline) ->
+                    RpcErrors.failedWith(ErrorCode.BUSY, Objects.requireNonNull(why.get()))),
             new ReplyBacklog(1),
             () -> {});
     try (placeholderServer) {
