@@ -60,7 +60,7 @@ fileSystem:
   region: ""
   # An existing secret with the keys access-key and secret-key. If empty, each pod uses the AWS credential chain.
   keysSecret: ""
-  # Further options of 'curvefs fs create', such as --trash=7d or --backup-interval=30m.
+  # Further options of 'curvefs fs create', such as --trash=7d or --backup-interval=30m. --share-keys also applies to the token.
   options: []
 
 # The chart's jobs. They use the controller's nodeSelector and tolerations.

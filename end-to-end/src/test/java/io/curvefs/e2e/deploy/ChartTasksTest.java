@@ -110,13 +110,14 @@ class ChartTasksTest {
     }
   }
 
-  private Shell.Result runSetup(String name, String bucket) {
+  private Shell.Result runSetup(String name, String bucket, String... options) {
     return Shell.run(
         task(
                 "setup",
                 List.of("create-file-system", "token", name, "--bucket", bucket),
                 "--endpoint=" + SharedCluster.get().endpoint(),
-                LocalClusterArguments.keys(Cluster.ACCESS_KEY, Cluster.SECRET_KEY))
+                LocalClusterArguments.keys(Cluster.ACCESS_KEY, Cluster.SECRET_KEY),
+                List.of(options))
             .toArray());
   }
 
@@ -169,8 +170,14 @@ class ChartTasksTest {
     Await.until("server 1's new token", TIMEOUT, () -> !api.get(ADMIN_SECRET).equals(adminTokens));
 
     assertThat(runSetup("chart", Cluster.BUCKET).ok().err()).contains("exists");
-    assertThat(runSetup("renamed", Cluster.BUCKET).err()).contains("does not work for 'renamed'");
+    assertThat(runSetup("renamed", Cluster.BUCKET).err()).contains("add --share-keys");
+    assertThat(runSetup("renamed", Cluster.BUCKET, "--share-keys").err())
+        .contains("does not work for 'renamed'");
     assertThat(api.get(TOKEN_SECRET)).isEqualTo(token);
+
+    api.put(TOKEN_SECRET, "{}");
+    assertThat(runSetup("renamed", Cluster.BUCKET, "--share-keys").ok().err())
+        .contains("stored a token");
   }
 
   @Test
