@@ -18,6 +18,12 @@ final class AppendedLength {
   /** The kernel's length after the last direct append. It is reset to 0 by a truncate. */
   volatile long end;
 
+  /**
+   * The length that the kernel was notified of since the last append began, or 0. The reply to an
+   * append is no proof of the kernel's length, because the writer applies it when it next runs.
+   */
+  volatile long notified;
+
   private final InodeId inode;
 
   /** Held while the kernel is being given a length below {@link #end}. */

@@ -267,6 +267,19 @@ final class CachedFile {
         && (length == UNKNOWN || (now.dataVersion() == version && now.length() > length));
   }
 
+  /**
+   * Whether a reply with these attributes could raise the kernel's length ahead of the reply to
+   * this mount's last append, while another handle may read the file.
+   */
+  synchronized boolean mayOvertakeAppend(Attributes now) {
+    long appendedEnd = appended.end;
+    return isShared
+        && appendedEnd != 0
+        && now.length() >= appendedEnd
+        && now.length() <= length
+        && now.length() != appended.notified;
+  }
+
   /** Returns whether a reply with these attributes would change the recorded length or version. */
   synchronized boolean isNews(Attributes now) {
     return length == UNKNOWN

@@ -312,6 +312,7 @@ public final class PageCache implements FileDataListener {
     return file != null
         && (file.isExtended(now)
             || file.isAppendMoved(now)
+            || file.mayOvertakeAppend(now)
             || file.exposedPage(now, kernel.pageBytes()) != CachedFile.UNKNOWN);
   }
 
@@ -350,7 +351,7 @@ public final class PageCache implements FileDataListener {
   /**
    * Keeps a reply from raising the kernel's length of a file that is being appended to. The kernel
    * would wait for a running read of the last page, and then zero that page from the reply's length
-   * on. Old kernels let appends complete meanwhile, so readers would get zeros in their place.
+   * on. Appends can complete meanwhile, so readers would get zeros in their place.
    */
   private void protectLaterAppends(CachedFile file, Attributes now) {
     long appendedEnd = file.appended.end;
@@ -364,6 +365,10 @@ public final class PageCache implements FileDataListener {
     } else if (appendedEnd != 0 && now.length() >= appendedEnd && file.waitingReads.get() > 0) {
       // The reply could overtake that of the last append, which has the same length.
       invalidateAttributes(file.inode);
+    } else if (file.mayOvertakeAppend(now)) {
+      // Once the kernel certainly has this length, it may keep the replies that follow.
+      invalidateAttributes(file.inode);
+      kernel.runIdle(() -> raise(file, now, true, false));
     }
   }
 
@@ -449,6 +454,7 @@ public final class PageCache implements FileDataListener {
     try {
       if (file.mustRaise(now, evenIfKnown)) {
         raiseLength(file, now.length());
+        file.appended.notified = now.length();
         if (isCertain || file.isExtended(now)) {
           file.onLength(now);
         }
@@ -538,6 +544,7 @@ public final class PageCache implements FileDataListener {
     CachedFile file = write.handle().file();
     Written written = new Written(write.offset(), 0);
     file.beginDirectWrite(write.offset(), actualLength);
+    file.appended.notified = 0;
     file.appended.end = write.appends() ? write.offset() : 0;
     try {
       written = write(write);

@@ -170,6 +170,23 @@ class PageCacheTest {
     assertThat(sent).containsExactly("drop", "raise 20");
   }
 
+  /** A reply that raised the length could zero the appends that follow it. */
+  @Test
+  void the_length_of_an_append_is_notified_once_before_a_reply_if_the_file_may_be_read() {
+    handle.file().onWritten(12);
+    handle.file().appended.end = 12;
+    cache.beforeReply(at(1, 12));
+    assertThat(sent).as("without a second handle").isEmpty();
+
+    cache.open(FILE, at(1, 12), null);
+    assertThat(cache.exposesPadding(at(1, 12))).isTrue();
+    cache.beforeReply(at(1, 12));
+    cache.beforeReply(at(1, 12));
+
+    assertThat(sent).containsExactly("raise 12");
+    assertThat(cache.exposesPadding(at(1, 12))).isFalse();
+  }
+
   @Test
   void a_listing_leaves_the_length_after_a_moved_append_to_a_lookup() {
     handle.file().appended.end = 10;
