@@ -13,8 +13,8 @@ public interface KeyProbe {
   boolean canRead(ObjectStoreConfig store, String key) throws IOException;
 
   /**
-   * Returns whether the keys in the configuration may upload below a prefix. An accepted test
-   * object stays there if the keys may not delete it.
+   * Returns whether the keys in the configuration may upload or delete below a prefix. An accepted
+   * test object stays there if the keys may not delete it.
    */
   boolean canWrite(ObjectStoreConfig store, String prefix) throws IOException;
 }

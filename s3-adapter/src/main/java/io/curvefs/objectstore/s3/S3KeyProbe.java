@@ -19,7 +19,7 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Tests keys with one request to an S3 service. */
+/** Tests keys with requests to an S3 service. */
 public final class S3KeyProbe implements KeyProbe {
   private static final Logger log = LoggerFactory.getLogger(S3KeyProbe.class);
 
@@ -50,7 +50,7 @@ public final class S3KeyProbe implements KeyProbe {
         store.putAndWait(key, List.of(ByteBuffer.allocate(1)));
       } catch (ObjectStoreException e) {
         requireDenial(e);
-        return false;
+        return canDelete(store, key);
       }
       try {
         store.delete(List.of(key));
@@ -58,6 +58,17 @@ public final class S3KeyProbe implements KeyProbe {
         log.warn("the test object {} stays in its bucket: {}", key, e.getMessage());
       }
       return true;
+    }
+  }
+
+  /** A store checks the permission even though the object does not exist. */
+  private static boolean canDelete(S3ObjectStore store, String key) throws ObjectStoreException {
+    try {
+      store.delete(List.of(key));
+      return true;
+    } catch (ObjectStoreException e) {
+      requireDenial(e);
+      return false;
     }
   }
 

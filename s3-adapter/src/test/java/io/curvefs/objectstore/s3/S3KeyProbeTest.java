@@ -64,6 +64,19 @@ class S3KeyProbeTest {
   }
 
   @Test
+  void keys_that_may_only_delete_count_as_writing() throws IOException {
+    s3.beforeRequest(
+        request -> {
+          if (request.method().equals("PUT")) {
+            throw new S3ErrorResponse(403, "AccessDenied");
+          }
+        });
+
+    assertThat(probe.canWrite(config, "")).isTrue();
+    assertThat(s3.bucket("bucket").keys()).containsExactly("marker");
+  }
+
+  @Test
   @Tag("extended")
   void the_sdk_gets_the_same_answers() throws IOException {
     ObjectStoreConfig sdk =

@@ -20,9 +20,9 @@ import java.util.Map;
 public final class ForbiddenAccess {
   /** What the keys must not do. */
   public enum Kind {
-    /** Keys of a read-only token upload among the objects of its file system. */
+    /** Keys of a read-only token upload or delete among the objects of its file system. */
     WRITE_BUCKET,
-    /** Keys of a read-only token upload to the source or the replica that they are meant for. */
+    /** Keys of a read-only token change the source or the replica that they are meant for. */
     WRITE_SOURCE,
     /** Keys of a token for one file system read the marker of another. */
     READ_OTHER
