@@ -61,11 +61,14 @@ final class RetainedFiles {
   }
 
   /** Returns the copy that this worker may use in place of the original, if there is one. */
-  synchronized @Nullable ByteString fallback(String name) {
+  @Nullable ByteString fallback(String name) {
+    return isRestart ? copy(name) : null;
+  }
+
+  /** Returns what this worker or an earlier one has retained last, if anything. */
+  synchronized @Nullable ByteString copy(String name) {
     StateRecord record = records.get(name);
-    return record == null || !isRestart
-        ? null
-        : ByteString.copyFrom(record.bytes()).substring(name.length() + 1);
+    return record == null ? null : ByteString.copyFrom(record.bytes()).substring(name.length() + 1);
   }
 
   /** Reads an original with a timeout. */

@@ -95,6 +95,27 @@ class RetainedFilesTest {
   }
 
   @Test
+  void replaced_tokens_remain_only_as_former_ones_through_upgrades_and_restarts()
+      throws IOException {
+    TokenSource source = TokenSource.of(directory.resolve("tokens"));
+    AccessToken first = writeToken(1, "cluster", "fs");
+    read(source, mount());
+    AccessToken second = writeToken(2, "cluster", "fs");
+    read(source, upgrade());
+    AccessToken third = writeToken(3, "cluster", "fs");
+
+    TokenSource tokens = new RetainedTokens(source, "fs", restart());
+    assertThat(tokens.read()).containsExactly(third);
+    assertThat(tokens.formerTokens()).containsExactly(second, first);
+
+    for (int id = 4; id < 30; id++) {
+      writeToken(id, "cluster", "fs");
+      tokens.read();
+    }
+    assertThat(tokens.formerTokens()).hasSize(16).doesNotContain(first);
+  }
+
+  @Test
   void a_successor_accepts_a_cluster_without_authentication_only_if_its_mount_did() {
     TokenSource keyring = new TokenSource.Keyring(List.of(directory));
     TokenSource named = TokenSource.of(directory.resolve("tokens"));

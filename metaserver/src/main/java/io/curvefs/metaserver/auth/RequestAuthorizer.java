@@ -33,6 +33,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
+import java.util.stream.Stream;
 import javax.net.ssl.SSLEngine;
 
 /**
@@ -257,7 +258,7 @@ public record RequestAuthorizer(
       Grant grant = verified.grant();
       signer = verified.signer();
       List<Long> others =
-          presented.stream()
+          Stream.concat(presented.stream(), keys.verify(request.getFormerTokensList()).stream())
               .filter(token -> keys.isAccepted(token.signer()))
               .map(token -> token.grant().getId())
               .filter(id -> id != grant.getId())

@@ -499,6 +499,34 @@ class RequestAuthorizerTest {
   }
 
   @Test
+  void a_former_token_proves_the_owner_of_a_session_but_allows_nothing() throws Exception {
+    AccessToken former = token("ours", false);
+    AccessToken current = token("ours", true);
+    List<Request> requests = ofReader(session(servers.client(former), "ours", true));
+    TokenSource source =
+        new TokenSource() {
+          @Override
+          public List<AccessToken> read() {
+            return List.of(current);
+          }
+
+          @Override
+          public List<AccessToken> formerTokens() {
+            return List.of(former);
+          }
+
+          @Override
+          public String location() {
+            return "the test";
+          }
+        };
+    RpcClient mount = servers.client(ClientCredentials.of(source, "ours"));
+
+    assertThat(accepted(mount, requests)).hasSameSizeAs(requests);
+    assertThatThrownBy(() -> session(mount, "ours", false)).hasMessageContaining("is read-only");
+  }
+
+  @Test
   void a_session_passes_from_a_revoked_token_to_the_next_one_that_renews_it() throws Exception {
     AccessToken revoked = token("ours", true);
     List<Request> requests = ofReader(session(servers.client(revoked), "ours", true));

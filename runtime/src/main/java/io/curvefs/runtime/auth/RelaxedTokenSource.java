@@ -13,6 +13,11 @@ record RelaxedTokenSource(TokenSource source, boolean allowsNoAuth, boolean allo
   }
 
   @Override
+  public List<AccessToken> formerTokens() {
+    return source.formerTokens();
+  }
+
+  @Override
   public List<String> skippedLines() {
     return source.skippedLines();
   }

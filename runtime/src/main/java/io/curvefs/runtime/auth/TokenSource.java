@@ -37,6 +37,14 @@ public interface TokenSource {
    */
   List<AccessToken> read() throws IOException;
 
+  /**
+   * Lists the tokens that a mount had before those of the last {@link #read}. They prove that its
+   * session is its own, but give it no rights. Does not block.
+   */
+  default List<AccessToken> formerTokens() {
+    return List.of();
+  }
+
   /** Describes the malformed lines that {@link #read} skips, each with its file and line number. */
   default List<String> skippedLines() {
     return List.of();

@@ -252,6 +252,9 @@ public final class ClientCredentials {
         .limit(PRESENTED_TOKENS_MAX)
         .forEach(token -> request.addTokens(token.content().getSigned()));
     if (request.getTokensCount() > 0) {
+      source.formerTokens().stream()
+          .filter(token -> token.cluster().equals(fingerprint))
+          .forEach(token -> request.addFormerTokens(token.content().getSigned()));
       return request.build();
     }
     throw source.isExplicit() || isListedInToken(server)
