@@ -3,6 +3,7 @@ package io.curvefs.e2e.cluster;
 import static io.curvefs.localcluster.LocalClusterArguments.line;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.admin.support.AdminClient;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Mount;
@@ -11,6 +12,16 @@ import io.curvefs.e2e.fixture.Storage;
 import io.curvefs.objectstore.testing.LoggedS3Request;
 import io.curvefs.objectstore.testing.MemoryS3Server;
 import io.curvefs.objectstore.testing.S3ErrorResponse;
+import io.curvefs.proto.CloseSessionRequest;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.HeartbeatRequest;
+import io.curvefs.proto.OpenSessionRequest;
+import io.curvefs.proto.Session;
+import io.curvefs.runtime.auth.AccessToken;
+import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.rpc.ClientCredentials;
+import io.curvefs.runtime.rpc.HostPort;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -59,6 +70,7 @@ class StorageKeysTest {
   @AfterEach
   void repair() {
     broken.clear();
+    widened.clear();
   }
 
   @AfterAll
@@ -144,6 +156,79 @@ class StorageKeysTest {
         .contains("'ccc' has no read-only keys");
     Mount mount = cluster.unmounted("ccc", "ro", "token_file=" + token);
     assertThat(mount.tryMount().oneLineError()).contains("'ccc' has no read-only keys");
+  }
+
+  @Test
+  void a_token_for_the_whole_cluster_is_refused_while_stored_read_only_keys_can_write() {
+    create("nnn", "nnn", readOnlyKeys("nnn+ro")).ok();
+    widened.add("nnn+ro");
+
+    assertThat(token("--read-only", SHARE).oneLineError())
+        .contains("the read-only keys of 'nnn' can write")
+        .contains("'curvefs fs set nnn --read-only-access-key KEY'");
+    token("--admin").ok();
+  }
+
+  @Test
+  void a_mount_keeps_its_session_but_not_its_rights_when_a_valid_token_is_replaced()
+      throws IOException {
+    create("ooo", "ooo", readOnlyKeys("ooo+ro")).ok();
+    String file = saved(token("--fs=ooo"));
+    Mount mount = cluster.mount("ooo", "ro", "token_file=" + file);
+    JsonNode session = onlyClientOf("ooo").get("session");
+    String next = token("--read-only").ok().out().strip();
+
+    Files.writeString(Path.of(file), next);
+    Shell.run(Checkout.CURVEFS, "upgrade", mount.root()).ok();
+
+    assertThat(onlyClientOf("ooo").get("session")).isNotNull().isEqualTo(session);
+    assertThat(onlyClientOf("ooo").toString())
+        .contains(AccessToken.idText(AccessToken.parse(next).grant().getId()));
+    assertThat(run("cluster", "check-upgrade").out()).doesNotContain("opened its session");
+    assertThat(source("ooo", "set", "set+ro").oneLineError())
+        .as("the new token would be refused")
+        .contains("would stop working");
+    mount.unmount();
+  }
+
+  private static JsonNode onlyClientOf(String fileSystem) {
+    JsonNode clients =
+        JsonMapper.shared().readTree(run("clients", fileSystem, "--json").ok().out());
+    assertThat(clients).hasSize(1);
+    return clients.get(0);
+  }
+
+  @Test
+  void the_upgrade_check_lists_a_mount_that_no_longer_has_the_token_of_its_session()
+      throws IOException {
+    create("ppp", "ppp", readOnlyKeys("ppp+ro")).ok();
+    String first = token("--fs=ppp", "--read-only").ok().out();
+    String second = token("--fs=ppp", "--read-only").ok().out();
+    OpenSessionRequest.Builder open =
+        OpenSessionRequest.newBuilder()
+            .setFileSystem("ppp")
+            .setSession(Session.newBuilder().setReadOnly(true).setMountPoint("/mnt/ppp"));
+    int session = call(CoordinateRequest.newBuilder().setOpenSession(open), first).getSession();
+    CoordinateRequest.Builder request =
+        CoordinateRequest.newBuilder()
+            .setHeartbeat(HeartbeatRequest.newBuilder().setSession(session));
+
+    call(request, first + second);
+    call(request, second);
+
+    assertThat(run("cluster", "check-upgrade").out())
+        .containsPattern("mount .*/mnt/ppp: .* opened its session");
+    call(request.setCloseSession(CloseSessionRequest.newBuilder().setSession(session)), second);
+  }
+
+  private static CoordinateReply call(CoordinateRequest.Builder request, String tokens)
+      throws IOException {
+    try (AdminClient client =
+        new AdminClient(
+            List.of(HostPort.parse(cluster.address(1))),
+            ClientCredentials.of(new TokenSource.TextSource(tokens, "the test"), "ppp"))) {
+      return client.callCoordinator(request);
+    }
   }
 
   @Test
@@ -239,6 +324,9 @@ class StorageKeysTest {
     create("mmm", "mmm").ok();
     String token = saved(token("--fs=lll", "--note=shares", SHARE));
     token("--fs=mmm", "--note=isolated").ok();
+    create("twin", "lll+mmm+twin", SHARE).ok();
+    run("fs", "set", "lll", keys("lll+mmm+twin"), SHARE).ok();
+    token("--fs=twin", SHARE).ok();
     token("--read-only", "--note=monitoring").ok();
     widened.add("lll+ro");
     Path exposed = Files.createDirectory(directory.resolve("curvefs")).resolve("tokens");
@@ -261,6 +349,7 @@ class StorageKeysTest {
     assertThat(report.get("unsafe").toString())
         .contains("the read-only keys of 'lll' can write", "shares")
         .contains("the keys of 'lll' can read the objects of file system 'mmm'")
+        .contains("the keys of 'twin' can read the objects of file system 'mmm'")
         .doesNotContain("isolated", SECRET);
     assertThat(report.get("notes").toString())
         .contains("monitoring", "'mmm' has no read-only keys");

@@ -16,6 +16,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Runs the coordinator's checks of storage keys from this host, for tokens that the coordinator has
@@ -24,10 +25,13 @@ import java.util.Optional;
 public final class StorageKeyAudit {
   private final KeyProbe probe = new S3KeyProbe();
   private final List<FileSystem> fileSystems;
-  private final Map<Object, Optional<Finding>> answers = new HashMap<>();
+  private final Map<Object, Answer> answers = new HashMap<>();
 
   /** Something that an admin should change, and how. */
   public record Finding(String problem, String fix) {}
+
+  /** A store's answer, which holds for all file systems that have the same keys. */
+  private record Answer(boolean isGranted, @Nullable IOException failure) {}
 
   private StorageKeyAudit(List<FileSystem> fileSystems) {
     this.fileSystems = fileSystems;
@@ -53,21 +57,25 @@ public final class StorageKeyAudit {
   List<Finding> test(List<ForbiddenAccess> forbidden) {
     List<Finding> findings = new ArrayList<>();
     for (ForbiddenAccess access : forbidden) {
-      answers.computeIfAbsent(access.request(), request -> ask(access)).ifPresent(findings::add);
+      Answer answer = answers.computeIfAbsent(access.request(), request -> ask(access));
+      IOException failure = answer.failure();
+      if (failure != null) {
+        findings.add(
+            new Finding(
+                "cannot test whether %s: %s".formatted(access.problem(), failure.getMessage()),
+                "run this command on a host that reaches the store"));
+      } else if (answer.isGranted()) {
+        findings.add(new Finding(access.problem(), access.fix()));
+      }
     }
     return findings;
   }
 
-  private Optional<Finding> ask(ForbiddenAccess access) {
+  private Answer ask(ForbiddenAccess access) {
     try {
-      return access.isGranted(probe)
-          ? Optional.of(new Finding(access.problem(), access.fix()))
-          : Optional.empty();
+      return new Answer(access.isGranted(probe), null);
     } catch (IOException e) {
-      return Optional.of(
-          new Finding(
-              "cannot test whether %s: %s".formatted(access.problem(), e.getMessage()),
-              "run this command on a host that reaches the store"));
+      return new Answer(false, e);
     }
   }
 

@@ -16,6 +16,7 @@ import io.curvefs.proto.IssuedToken;
 import io.curvefs.proto.ListFsRequest;
 import io.curvefs.proto.ListTokensRequest;
 import io.curvefs.proto.Session;
+import io.curvefs.proto.SessionOwners;
 import io.curvefs.runtime.auth.AccessToken;
 import io.curvefs.runtime.auth.GrantChecks;
 import io.curvefs.runtime.auth.TokenSource;
@@ -59,6 +60,7 @@ public final class UpgradeCheck {
       Map<Long, IssuedToken> tokens = usableTokens(client, mounts);
       check.keys.fileSystems().forEach(own -> check.checkTokens(own, tokens));
       mounts.forEach(mount -> check.checkTokenOf(mount, tokens));
+      mounts.forEach(mount -> check.checkSessionOwner(mount, tokens));
     } else if (!hostTokens.read().isEmpty()) {
       check.refused.add(
           new Item(
@@ -168,6 +170,29 @@ public final class UpgradeCheck {
                 mount,
                 "it uses token %s, but %s".formatted(AccessToken.idText(id), found.cause()),
                 found.fix()));
+  }
+
+  /** A new leader gives a session only to the token that opened it, while that is valid. */
+  private void checkSessionOwner(Client mount, Map<Long, IssuedToken> tokens) {
+    Grant current = mount.getCaller().getGrant();
+    long opener = mount.getSession().getToken();
+    IssuedToken listed = tokens.get(opener);
+    if (current.getReadOnly()
+        && opener != 0
+        && listed != null
+        && listed.getGrant().getKeyGeneration() >= current.getKeyGeneration()
+        && !GrantChecks.owns(
+            mount.getCaller(), SessionOwners.newBuilder().addTokens(opener).build())) {
+      String id = AccessToken.idText(opener);
+      refuse(
+          mount,
+          ("it uses read-only token %s, but opened its session with token %s, which is still valid;"
+                  + " without that token, it loses the session at the next election, and can lose"
+                  + " its locks")
+              .formatted(AccessToken.idText(current.getId()), id),
+          "run 'curvefs cluster token revoke %s' once no host uses that token, or mount it again"
+              .formatted(id));
+    }
   }
 
   /** Uses the field by which {@code UnnumberedPeers} recognizes the previous release. */

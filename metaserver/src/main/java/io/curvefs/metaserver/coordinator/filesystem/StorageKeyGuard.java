@@ -2,8 +2,10 @@ package io.curvefs.metaserver.coordinator.filesystem;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.coordinator.filesystem.FileSystemSecrets.Refusal;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
+import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
 import io.curvefs.metaserver.coordinator.token.KeyRotationHandler;
 import io.curvefs.proto.CoordinateReply;
@@ -12,6 +14,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.IssuedToken;
 import io.curvefs.proto.KeyStatus;
+import io.curvefs.proto.Session;
 import io.curvefs.runtime.auth.AccessToken;
 import io.curvefs.runtime.auth.GrantChecks;
 import io.curvefs.runtime.rpc.Deadline;
@@ -48,22 +51,36 @@ public record StorageKeyGuard(
   public CompletableFuture<CoordinateReply> createToken(Change create) throws ErrorCodeException {
     Grant wanted = request.getCreateToken().getGrant();
     // While authentication is being enabled, mounts that already have the keys take tokens.
-    if (wanted.getFileSystemName().isEmpty() || !request.getCaller().hasGrant()) {
+    if ((wanted.getFileSystemName().isEmpty() && !wanted.getReadOnly())
+        || !request.getCaller().hasGrant()) {
       return create.propose();
     }
     return jobs.callDeduplicated(
         request,
         () -> {
-          CoordinatorTables tables = jobs.readTables();
-          FileSystem own = tables.requireFileSystem(wanted.getFileSystemName());
-          Grant grant = wanted.toBuilder().setFileSystem(own.getId()).build();
-          Optional<Refusal> refusal = FileSystemSecrets.refusal(grant, own);
-          if (refusal.isPresent()) {
-            throw new ErrorCodeException(ErrorCode.WRONG_STATE, refusal.get().message());
-          }
-          requireDenied(ForbiddenAccess.of(grant, own, tables.fileSystems()));
+          requireDenied(forbiddenToNewToken(wanted, jobs.readTables()));
           return coordinator.await(create.propose(), CHANGE_TIMEOUT);
         });
+  }
+
+  /** Stored keys are tested again, because their policy may have changed. */
+  private static List<ForbiddenAccess> forbiddenToNewToken(Grant wanted, CoordinatorTables tables)
+      throws ErrorCodeException {
+    List<FileSystem> all = tables.fileSystems();
+    if (wanted.getFileSystemName().isEmpty()) {
+      Grant grant = wanted.toBuilder().clearFileSystem().build();
+      return all.stream()
+          .filter(one -> one.getState() != FileSystem.State.DELETING)
+          .flatMap(one -> ForbiddenAccess.of(grant, one, all).stream())
+          .toList();
+    }
+    FileSystem own = tables.requireFileSystem(wanted.getFileSystemName());
+    Grant grant = wanted.toBuilder().setFileSystem(own.getId()).build();
+    Optional<Refusal> refusal = FileSystemSecrets.refusal(grant, own);
+    if (refusal.isPresent()) {
+      throw new ErrorCodeException(ErrorCode.WRONG_STATE, refusal.get().message());
+    }
+    return ForbiddenAccess.of(grant, own, all);
   }
 
   /**
@@ -143,7 +160,7 @@ public record StorageKeyGuard(
   }
 
   /** A token for the whole cluster counts only while it is used for this file system. */
-  private static void requireNoneLockedOut(
+  private void requireNoneLockedOut(
       CoordinatorTables tables, List<Grant> grants, FileSystem changed) throws ErrorCodeException {
     FileSystem before = tables.fileSystem(changed.getId());
     if (before == null) {
@@ -155,7 +172,7 @@ public record StorageKeyGuard(
           && FileSystemSecrets.refusal(grant, before).isEmpty()
           && (grant.getFileSystem() == changed.getId()
               || tables.sessionsOf(changed.getId()).stream()
-                  .anyMatch(session -> session.getToken() == grant.getId()))) {
+                  .anyMatch(session -> currentToken(session) == grant.getId()))) {
         throw new ErrorCodeException(
             ErrorCode.IN_USE,
             "%s would stop working after this change, because %s; or run 'curvefs cluster token revoke %s' first"
@@ -165,6 +182,16 @@ public record StorageKeyGuard(
                     AccessToken.idText(grant.getId())));
       }
     }
+  }
+
+  /** A new leader knows only the token that opened a session, until the next heartbeat. */
+  private long currentToken(Session session) {
+    LeaderTerm term = coordinator.leaderTerm();
+    long reported =
+        term == null
+            ? 0
+            : term.leases().describe(new SessionId(session.getId())).getCaller().getGrant().getId();
+    return reported == 0 ? session.getToken() : reported;
   }
 
   private void requireDenied(List<ForbiddenAccess> forbidden) throws ErrorCodeException {
