@@ -44,6 +44,12 @@ public interface Kernel {
    */
   default void raiseLength(InodeId inode, long length) {}
 
+  /** Like {@link #raiseLength}, but returns false instead if a read holds the last page. */
+  default boolean tryRaiseLength(InodeId inode, long length) {
+    raiseLength(inode, length);
+    return true;
+  }
+
   /**
    * Makes the kernel adopt a file's actual length, even if that is shorter than its own and
    * concurrent writes make it discard ordinary replies. Does not block.

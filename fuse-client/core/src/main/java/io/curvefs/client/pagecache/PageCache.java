@@ -366,9 +366,26 @@ public final class PageCache implements FileDataListener {
       // The reply could overtake that of the last append, which has the same length.
       invalidateAttributes(file.inode);
     } else if (file.mayOvertakeAppend(now)) {
-      // Once the kernel certainly has this length, it may keep the replies that follow.
       invalidateAttributes(file.inode);
-      kernel.runIdle(() -> raise(file, now, true, false));
+      kernel.runIdle(() -> notifyAppendedLength(file, now));
+    }
+  }
+
+  /**
+   * Gives the kernel the length of the last append, so that it may keep the replies that follow.
+   * That is left to a later reply if it would have to wait, because a stalled read must not block
+   * stat(2), and a delayed notification could undo a truncate.
+   */
+  private void notifyAppendedLength(CachedFile file, Attributes now) {
+    if (!file.notifying.tryAcquire()) {
+      return;
+    }
+    try {
+      if (file.mustRaise(now, true) && kernel.tryRaiseLength(file.inode, now.length())) {
+        file.appended.notified = now.length();
+      }
+    } finally {
+      file.notifying.release();
     }
   }
 

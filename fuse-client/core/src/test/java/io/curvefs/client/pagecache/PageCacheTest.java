@@ -187,6 +187,23 @@ class PageCacheTest {
     assertThat(cache.exposesPadding(at(1, 12))).isFalse();
   }
 
+  /** It would block the stat, and could reach the kernel after a truncate. */
+  @Test
+  void the_length_of_an_append_is_not_notified_behind_a_read_of_the_last_page() {
+    cache.open(FILE, at(1, 10), null);
+    handle.file().onWritten(12);
+    handle.file().appended.end = 12;
+    kernel.onInvalidateAttributes = inode -> sent.add("discard the reply");
+
+    kernel.isLastPageBeingRead = true;
+    cache.beforeReply(at(1, 12));
+    assertThat(sent).containsExactly("discard the reply");
+
+    kernel.isLastPageBeingRead = false;
+    cache.beforeReply(at(1, 12));
+    assertThat(sent).containsExactly("discard the reply", "discard the reply", "raise 12");
+  }
+
   @Test
   void a_listing_leaves_the_length_after_a_moved_append_to_a_lookup() {
     handle.file().appended.end = 10;

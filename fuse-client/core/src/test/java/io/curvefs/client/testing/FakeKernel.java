@@ -8,6 +8,7 @@ import java.util.function.ObjLongConsumer;
 /** A kernel without caches, whose reactions a test sets. */
 public final class FakeKernel implements Kernel {
   public volatile boolean skipsOpens;
+  public volatile boolean isLastPageBeingRead;
   public volatile Consumer<InodeId> onInvalidateAttributes = inode -> {};
   public volatile ObjLongConsumer<InodeId> onDropPages = (inode, from) -> {};
   public volatile ObjLongConsumer<InodeId> onRaiseLength = (inode, length) -> {};
@@ -38,6 +39,11 @@ public final class FakeKernel implements Kernel {
   @Override
   public void raiseLength(InodeId inode, long length) {
     onRaiseLength.accept(inode, length);
+  }
+
+  @Override
+  public boolean tryRaiseLength(InodeId inode, long length) {
+    return !isLastPageBeingRead && Kernel.super.tryRaiseLength(inode, length);
   }
 
   @Override

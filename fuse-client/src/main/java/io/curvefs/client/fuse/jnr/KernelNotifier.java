@@ -172,15 +172,28 @@ public final class KernelNotifier implements Kernel {
     }
   }
 
+  @Override
+  public void raiseLength(InodeId inode, long length) {
+    pageReads(inode, length - 1, length).forEach(read -> read.answered().join());
+    storeLastByte(inode, length);
+  }
+
+  @Override
+  public boolean tryRaiseLength(InodeId inode, long length) {
+    boolean isFree = pageReads(inode, length - 1, length).isEmpty();
+    if (isFree) {
+      storeLastByte(inode, length);
+    }
+    return isFree;
+  }
+
   /**
    * Raises a file's cached length, which the kernel does for a store of the last byte. It ignores
    * an empty store, so the byte is announced but given a null address: the kernel sets the length
    * first, waits for a read of that page, and then fails the copy with EFAULT, leaving the page as
    * it was.
    */
-  @Override
-  public void raiseLength(InodeId inode, long length) {
-    pageReads(inode, length - 1, length).forEach(read -> read.answered().join());
+  private void storeLastByte(InodeId inode, long length) {
     ByteBuffer store =
         message(STORE, 0, 3 * Long.BYTES + 1)
             .putLong(inode.value())
