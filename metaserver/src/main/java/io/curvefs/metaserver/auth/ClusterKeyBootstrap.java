@@ -26,6 +26,7 @@ import io.curvefs.runtime.rpc.RpcTransport;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.io.InterruptedIOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collections;
@@ -254,7 +255,7 @@ public record ClusterKeyBootstrap(
 
   /**
    * Describes how to copy the token of another founder, assuming that both are configured alike. No
-   * token can be created before the cluster has formed.
+   * token can be created before the cluster has formed. Also creates the directory for the copy.
    */
   private String tokenCopyStep(HostPort holder) {
     ServerId holderId =
@@ -265,6 +266,13 @@ public record ClusterKeyBootstrap(
             .getKey();
     Path named = config.access().tokenFile();
     Keyring keyring = Keyring.ofThisUser();
+    Path destination = named != null ? named.toAbsolutePath() : keyring.fileFor("metaserver");
+    try {
+      // Otherwise the directories would belong to root, and this server could not store a token.
+      Files.createDirectories(Objects.requireNonNullElse(destination.getParent(), destination));
+    } catch (IOException e) {
+      log.debug("leaving the directory of {} to root: {}", destination, e.toString());
+    }
     return ("metaserver %s needs an admin token of metaserver %s, and is waiting for it in %s."
             + " To copy that server's token file, run this as root on %s:"
             + " cat %s | ssh root@%s install -D -o %s -m 600 /dev/stdin %s")
@@ -274,11 +282,11 @@ public record ClusterKeyBootstrap(
             TokenSource.of(named).location(),
             holder.host(),
             named != null
-                ? named.toAbsolutePath()
+                ? destination
                 : keyring.fileFor(ClusterKeyStore.ownTokenName("*", holderId)),
             Objects.requireNonNull(config.peers().get(config.id())).host(),
             System.getProperty("user.name"),
-            named != null ? named.toAbsolutePath() : keyring.fileFor("metaserver"));
+            destination);
   }
 
   private void fetch(HostPort server) throws IOException {

@@ -1,6 +1,7 @@
 package io.curvefs.metaserver.auth;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
@@ -123,6 +124,24 @@ class ClusterKeyBootstrapTest {
       servers.copyToken(2, 1);
       first.get();
       assertThat(servers.refusal(servers.admin(3), 1, RpcMethod.HELLO, HELLO)).isNull();
+    }
+  }
+
+  /** If root's copy created it, a server of another user could not store its own tokens there. */
+  @Test
+  @Tag("extended")
+  void a_waiting_founder_creates_the_directory_for_the_token() throws Exception {
+    try (AuthenticatedServers servers = new AuthenticatedServers(directory, 3)) {
+      servers.start(1);
+      Path copy = directory.resolve("config/tokens.d/metaserver");
+      Runnable copyToken =
+          () ->
+              assertThatCode(() -> Files.copy(servers.tokenFile(1), copy))
+                  .doesNotThrowAnyException();
+
+      servers.start(2, new ClusterKeyConfig(false, copy), copyToken);
+
+      assertThat(servers.refusal(servers.admin(1), 2, RpcMethod.HELLO, HELLO)).isNull();
     }
   }
 

@@ -168,6 +168,11 @@ public final class ClusterHealthReport {
       notes.add(problem);
     } else {
       problems.add("no quorum, so nothing can be read or written: start " + names(down, "and"));
+      if (survivors == 0) {
+        notes.add(
+            "in a new cluster, a server also appears down while it waits for the first server's"
+                + " token: its log has the command that copies the token");
+      }
     }
   }
 

@@ -311,6 +311,20 @@ class ClusterHealthReportTest {
   }
 
   @Test
+  void the_servers_of_a_new_cluster_may_be_waiting_for_the_token() {
+    routing.clear();
+    balance.clear();
+    servers.add(server(1, true, 0, 0, 70 * GIB));
+    down(2, 0, ServerBalance.newBuilder());
+    down(3, 0, ServerBalance.newBuilder());
+    assertThat(lines("no leader"))
+        .containsExactly(
+            "no quorum, so nothing can be read or written: start servers 2 and 3",
+            "in a new cluster, a server also appears down while it waits for the first server's"
+                + " token: its log has the command that copies the token");
+  }
+
+  @Test
   void groups_get_more_replicas_where_there_are_servers_for_them() {
     up(1, 1, 2);
     balance.addGroups(GroupBalance.newBuilder().setGroup(0).addServers(1));
