@@ -234,6 +234,9 @@ class QuickstartTest {
         echo left: $(ls home/data) $(ls home/data/cache/mine) $(pgrep -fc "$PWD/home/data") processes
         user package/bin/curvefs quickstart --data home/data
         user stat -c 'owner %%u:%%g' home/curvefs
+        setpriv --reuid 65534 --regid 65534 --groups 1234 chgrp 1234 home/curvefs
+        user package/bin/curvefs quickstart --data home/data
+        user stat --cached=never -c 'still mounted, with group %%g' home/curvefs
         """
             .formatted(Shell.EXPOSE_BUILD);
     String enter = "set -e; cd '%s'; checkout='%s'\n".formatted(scratch, Checkout.HOME);
@@ -244,6 +247,7 @@ class QuickstartTest {
             "left: cache logs home/data/cache/mine 0 processes",
             "warm, page cache",
             "owner 65534:65534",
+            "still mounted, with group 1234",
             "mount        unmounted");
   }
 }

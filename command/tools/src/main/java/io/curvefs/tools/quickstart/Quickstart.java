@@ -146,12 +146,15 @@ public final class Quickstart {
     for (LoopbackPorts.PortReservation ports : reserved) {
       ports.close();
     }
-    createFileSystem(settings, keys);
+    boolean isNew = createFileSystem(settings, keys);
     if (isOpen) {
       store.stop();
       start(store, settings.s3Port(), 1, keys.environment());
     }
-    takeOwnership(settings);
+    // A mount may keep running on a cluster in which this release cannot open a session.
+    if (isNew || !settings.isMounted(settings.mount())) {
+      takeOwnership(settings);
+    }
     mount(settings);
   }
 
@@ -207,7 +210,8 @@ public final class Quickstart {
     }
   }
 
-  private void createFileSystem(QuickstartSettings settings, StoreKeys keys) throws IOException {
+  /** Returns false if the file system already exists. */
+  private boolean createFileSystem(QuickstartSettings settings, StoreKeys keys) throws IOException {
     CoordinateRequest.Builder list =
         CoordinateRequest.newBuilder().setListFs(ListFsRequest.getDefaultInstance());
     for (FileSystemStatus status : callCoordinator(settings, list).getFileSystemsList()) {
@@ -215,7 +219,7 @@ public final class Quickstart {
         requireUsable(status.getFileSystem(), settings);
         System.out.printf("%-12s '%s' exists%n", "file system", QuickstartSettings.FILE_SYSTEM);
         updateKeys(settings, keys);
-        return;
+        return false;
       }
     }
     ObjectStoreConfig.Builder store =
@@ -234,6 +238,7 @@ public final class Quickstart {
             .setObjectStore(store);
     callCoordinator(settings, CoordinateRequest.newBuilder().setCreateFs(create));
     System.out.printf("%-12s '%s' created%n", "file system", QuickstartSettings.FILE_SYSTEM);
+    return true;
   }
 
   /** Gives the file system and its mounts the store's keys, unless they have them. */
