@@ -170,16 +170,17 @@ class KeyRotationTest {
                             .addVolumes(volume)
                             .setPoolSet("ssd")
                             .setQuarantineSeconds(60))));
-    ByteString before = cacheKey(oldAdmin);
+    RpcClient old = servers.client(admin(oldKey));
+    ByteString before = cacheKey(old);
     rotate(tomorrow);
-    assertThat(List.of(cacheKey(oldAdmin), cacheKey(newAdmin))).containsOnly(before);
+    assertThat(List.of(cacheKey(old), cacheKey(newAdmin))).containsOnly(before);
 
     servers.ask(newAdmin, CoordinateRequest.newBuilder().setEndGrace(true));
     servers.ask(newAdmin, CoordinateRequest.newBuilder().setRecordKey(true)); // a late retry
 
     assertThat(status(newAdmin).getOldTokensUntil()).isZero();
     assertThat(cacheKey(newAdmin)).hasSize(32).isNotEqualTo(before);
-    await(() -> hello(oldAdmin) != null);
+    await(() -> hello(old) != null);
     assertThat(hello(servers.client(admin(oldKey)))).isEqualTo(ErrorCode.BAD_TOKEN);
     AccessToken relabelled =
         new AccessToken(
@@ -189,12 +190,14 @@ class KeyRotationTest {
 
   @Test
   void the_period_ends_by_itself() throws Exception {
+    RpcClient old = servers.client(admin(oldKey));
+    assertThat(hello(old)).isNull();
     rotate(Instant.now().getEpochSecond() + 1);
 
     await(() -> !fetch(newAdmin).getKey().hasPrevious());
 
     assertThat(status(newAdmin).getOldTokensUntil()).isZero();
-    assertThat(hello(oldAdmin)).isEqualTo(ErrorCode.BAD_TOKEN);
+    assertThat(hello(old)).isEqualTo(ErrorCode.BAD_TOKEN);
   }
 
   @Test

@@ -300,6 +300,23 @@ class RequestAuthorizerTest {
   }
 
   @Test
+  @Tag("extended")
+  void no_request_fails_if_the_file_has_another_token_before_the_revocation() throws Exception {
+    AccessToken first = token("", false);
+    Path file = Files.writeString(directory.resolve("prepared"), first.text());
+    RpcClient holder = servers.client(ClientCredentials.of(new TokenSource.FileSource(file), ""));
+    RpcClient unprepared = servers.client(first);
+    assertThat(servers.refusal(holder, 1, RpcMethod.HELLO, HELLO)).isNull();
+
+    Files.writeString(file, first.text() + "\n" + token("", false).text());
+    servers.ask(admin, CoordinateRequest.newBuilder().setRevokeToken(first.grant().getId()));
+    AuthenticatedServers.await(
+        () -> servers.refusal(unprepared, 1, RpcMethod.HELLO, HELLO) == ErrorCode.BAD_TOKEN);
+
+    assertThat(servers.refusal(holder, 1, RpcMethod.HELLO, HELLO)).isNull();
+  }
+
+  @Test
   void views_need_write_access() throws Exception {
     List<Request> requests = all(OURS, "ours", 0);
     requests.removeIf(request -> !request.name().endsWith(" view"));

@@ -88,12 +88,24 @@ final class RpcConnection {
 
   CompletableFuture<MessageLite> call(RpcMethod method, MessageLite request, Duration timeout) {
     CompletableFuture<MessageLite> reply = new CompletableFuture<>();
-    long millis = timeout.toMillis();
+    attempt(method, request, timeout.toMillis(), reply, null);
+    return reply;
+  }
+
+  /**
+   * @param rejection why the server has rejected the first attempt, or null if this is the first
+   */
+  private void attempt(
+      RpcMethod method,
+      MessageLite request,
+      long millis,
+      CompletableFuture<MessageLite> reply,
+      @Nullable Exception rejection) {
     if (millis <= 0) {
       reply.completeExceptionally(
           new ErrorCodeException(
               ErrorCode.UNREACHABLE, "timed out before the request could be sent to " + address));
-      return reply;
+      return;
     }
     RpcFrame frame =
         new RpcFrame(
@@ -121,14 +133,30 @@ final class RpcConnection {
             return;
           }
           if (failure == null) {
-            send(channel, frame, reply, true);
+            send(channel, frame, reply, true, rejection == null);
+          } else if (rejection != null) {
+            reply.completeExceptionally(RpcErrors.wrap(rejection));
           } else {
             Throwable cause = RpcErrors.unwrap(failure);
             reply.completeExceptionally(
                 cause instanceof ErrorCodeException ? cause : unreachable(cause));
           }
         });
-    return reply;
+  }
+
+  /**
+   * Sends a request once more, after the server has rejected its connection's token. The new
+   * connection presents the tokens that are in the files now, so a replaced token causes no error.
+   */
+  private boolean resend(RpcFrame request, PendingCall pending, Exception rejection) {
+    long millis = TimeUnit.NANOSECONDS.toMillis(pending.deadlineNanos - System.nanoTime());
+    try {
+      attempt(
+          request.method(), request.body(), millis - REPLY_GRACE_MILLIS, pending.reply, rejection);
+      return true;
+    } catch (IllegalStateException closedMeanwhile) {
+      return false;
+    }
   }
 
   private void schedule(long millis, Runnable task) {
@@ -290,6 +318,7 @@ final class RpcConnection {
         channel,
         new RpcFrame(nextId.getAndIncrement(), RpcFrame.Kind.REQUEST, method, millis, request),
         reply,
+        false,
         false);
     return reply;
   }
@@ -303,7 +332,8 @@ final class RpcConnection {
       ClientChannel channel,
       RpcFrame frame,
       CompletableFuture<MessageLite> reply,
-      boolean isSetupComplete) {
+      boolean isSetupComplete,
+      boolean mayResend) {
     ReplyHandler replies = channel.pipeline().get(ReplyHandler.class);
     if (replies == null) {
       reply.completeExceptionally(unreachable(null));
@@ -313,7 +343,7 @@ final class RpcConnection {
     long deadline =
         System.nanoTime()
             + TimeUnit.MILLISECONDS.toNanos((long) frame.timeoutMillis() + REPLY_GRACE_MILLIS);
-    replies.waiting.put(frame.id(), new PendingCall(reply, deadline));
+    replies.waiting.put(frame.id(), new PendingCall(reply, deadline, mayResend ? frame : null));
     try {
       replies.checkTimeoutsBy(deadline);
       channel.send(frame);
@@ -344,7 +374,8 @@ final class RpcConnection {
     }
   }
 
-  private record PendingCall(CompletableFuture<MessageLite> reply, long deadlineNanos) {}
+  private record PendingCall(
+      CompletableFuture<MessageLite> reply, long deadlineNanos, @Nullable RpcFrame resendable) {}
 
   /** Tracks the in-flight requests of one connection and completes them with their replies. */
   private final class ReplyHandler extends SimpleChannelInboundHandler<RpcFrame> {
@@ -406,7 +437,12 @@ final class RpcConnection {
         return; // the request has already timed out
       }
       if (frame.body() instanceof ErrorReply refusal) {
-        pending.reply.completeExceptionally(RpcErrors.wrap(toException(refusal)));
+        Exception failure = toException(refusal);
+        RpcFrame request =
+            RpcErrors.hasCode(failure, ErrorCode.BAD_TOKEN) ? pending.resendable : null;
+        if (request == null || !resend(request, pending, failure)) {
+          pending.reply.completeExceptionally(RpcErrors.wrap(failure));
+        }
       } else {
         pending.reply.complete(frame.body());
       }
