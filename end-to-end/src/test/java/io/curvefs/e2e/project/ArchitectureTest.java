@@ -295,7 +295,10 @@ class ArchitectureTest {
 
   @ArchTest
   static final ArchRule onlyThePageCacheChangesTheKernelsPages =
-      onlyCalledBy(Kernel.class, "dropPages|raiseLength|syncPages", "PageCache|KernelNotifier");
+      onlyCalledBy(
+          Kernel.class,
+          "dropPages|raiseLength|tryRaiseLength|syncPages",
+          "PageCache|KernelNotifier");
 
   @ArchTest
   static final ArchRule warmupDoesNotDependOnTheStoreOrTheVfs =

@@ -170,6 +170,12 @@ public final class SimulatedKernel implements Kernel {
     }
   }
 
+  @Override
+  public boolean tryRaiseLength(InodeId file, long length) {
+    raiseLength(file, length);
+    return true;
+  }
+
   /** The mount calls ftruncate(2) through its own mount point, and replies with the length. */
   @Override
   public void resetLength(InodeId file, Runnable then) {

@@ -46,7 +46,6 @@ public interface Kernel {
 
   /** Like {@link #raiseLength}, but returns false instead if a read holds the last page. */
   default boolean tryRaiseLength(InodeId inode, long length) {
-    raiseLength(inode, length);
     return true;
   }
 

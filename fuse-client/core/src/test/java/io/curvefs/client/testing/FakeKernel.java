@@ -43,7 +43,10 @@ public final class FakeKernel implements Kernel {
 
   @Override
   public boolean tryRaiseLength(InodeId inode, long length) {
-    return !isLastPageBeingRead && Kernel.super.tryRaiseLength(inode, length);
+    if (!isLastPageBeingRead) {
+      raiseLength(inode, length);
+    }
+    return !isLastPageBeingRead;
   }
 
   @Override
