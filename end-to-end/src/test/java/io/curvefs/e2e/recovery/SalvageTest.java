@@ -88,17 +88,22 @@ class SalvageTest {
       fast.dropCaches();
       int lost = 0;
       for (Mount mount : List.of(train, fast)) {
+        String everywhere = Shell.bash(mount.root(), "find . -type f");
         for (String name : names.get(mount)) {
           if (Files.exists(mount.path(name))) {
             assertThat(mount.path(name)).hasContent(name);
-          } else {
-            lost++;
-            String directory = "/" + Path.of(name).getParent();
-            assertThat(list)
-                .containsAnyOf(
-                    mount.fileSystem() + ":/" + name + "\t",
-                    mount.fileSystem() + ":" + directory + "\t");
+            continue;
           }
+          // A directory that has lost its name is in lost+found, with its files.
+          lost += everywhere.contains(Path.of(name).getFileName().toString()) ? 0 : 1;
+          Path gone = Path.of("/", name);
+          while (!Files.exists(Path.of(mount.root() + gone.getParent().toString()))) {
+            gone = gone.getParent();
+          }
+          assertThat(list)
+              .containsAnyOf(
+                  mount.fileSystem() + ":" + gone + "\t",
+                  mount.fileSystem() + ":" + gone.getParent() + "\t");
         }
         assertThat(cluster.fsck(mount.fileSystem()).ok().out()).contains("is consistent");
       }
