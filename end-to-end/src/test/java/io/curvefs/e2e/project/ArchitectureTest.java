@@ -298,7 +298,7 @@ class ArchitectureTest {
       onlyCalledBy(
           Kernel.class,
           "dropPages|raiseLength|tryRaiseLength|syncPages",
-          "PageCache|KernelNotifier");
+          "KernelActionExecutor|KernelNotifier");
 
   @ArchTest
   static final ArchRule warmupDoesNotDependOnTheStoreOrTheVfs =

@@ -6,35 +6,20 @@ import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.InterruptedIOException;
-import java.util.ArrayDeque;
-import java.util.Deque;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.Semaphore;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Tracks the length and the pages that the kernel has cached of one open file. Its methods record
- * events and return the action that is required. Only {@link PageCache} notifies the kernel, and
- * its comment lists the states and invariants. Thread-safe.
+ * An open file: its handles, its mappings, and its {@link KernelFileState} with the locks that the
+ * state's events and actions need. Thread-safe.
  */
 final class CachedFile {
-  /**
-   * Stands for an unknown length or offset. No actual length exceeds it, so the next reply is not
-   * treated as an extension and causes no invalidation.
-   */
-  static final long UNKNOWN = Long.MAX_VALUE;
-
-  /**
-   * The maximum number of recorded reads. Beyond it, the oldest two are merged into one range,
-   * which at worst causes an unnecessary invalidation.
-   */
-  private static final int READS_MAX = 256;
-
   final InodeId inode;
 
   /**
@@ -44,8 +29,11 @@ final class CachedFile {
    */
   final Semaphore notifying;
 
-  /** The reads that have locked their pages but are not recorded yet, so that appends pass them. */
-  final AtomicInteger waitingReads = new AtomicInteger();
+  /** Held during a {@linkplain Kernel#resetLength reset} of the kernel's length. */
+  final Semaphore resetting;
+
+  @GuardedBy("this")
+  private final KernelFileState state;
 
   private final MappedWriteCommitter mappedWrites;
 
@@ -65,71 +53,6 @@ final class CachedFile {
   /** The summaries of the pages that the kernel has. It is null unless a handle is mappable. */
   private volatile ServedPages.@Nullable ServedFile served;
 
-  /** The length that the kernel was given. No cached page is padded below it. */
-  @GuardedBy("this")
-  private long length = UNKNOWN;
-
-  /** The data version of that length, advanced by this mount's own changes. */
-  @GuardedBy("this")
-  private long version;
-
-  /** The newest data version for which a drop of the pages was started. */
-  @GuardedBy("this")
-  private long droppedVersion;
-
-  /**
-   * The newest data version whose length the kernel was notified of. A slower open of an older
-   * version must not follow it, because its length could undo another host's truncate.
-   */
-  @GuardedBy("this")
-  private long raisedVersion;
-
-  /** The greatest length that the kernel was given since its last truncate, and its version. */
-  @GuardedBy("this")
-  private long greatestLength;
-
-  @GuardedBy("this")
-  private long greatestVersion;
-
-  /** Whether the file has had more than one handle. */
-  volatile boolean isShared;
-
-  /** Whether {@link #cachedEnd} accounts for the pages from before the first handle. */
-  volatile boolean knowsPages;
-
-  /**
-   * The length that the kernel may still have because it includes writes that were lost, or 0. It
-   * is saved in the record of each handle, so that it survives a restart of the worker.
-   */
-  private volatile long staleLength;
-
-  /**
-   * The recent reads, which may have overtaken a write; see {@link #isOvertaken}. It is null until
-   * the file is opened for writing.
-   */
-  @GuardedBy("this")
-  private @Nullable Deque<PageRead> reads;
-
-  /** The kernel has no page that starts at or after this offset. */
-  @GuardedBy("this")
-  private long cachedEnd;
-
-  /**
-   * The value that {@link #cachedEnd} will have once the drop for the current direct write has
-   * ended.
-   */
-  @GuardedBy("this")
-  private long cachedEndAfterDrop;
-
-  /** The offset of the direct write in progress, or {@link #UNKNOWN}. */
-  @GuardedBy("this")
-  private long writingAt = UNKNOWN;
-
-  /** Where the last write has ended according to the kernel. */
-  @GuardedBy("this")
-  private long writtenEnd;
-
-  final AppendedLength appended;
   private final Scheduler scheduler;
 
   /** The handle whose content the kernel reads from a backing file, until the last close. */
@@ -140,52 +63,40 @@ final class CachedFile {
 
   private record Watch(long version, Runnable onOtherChange) {}
 
-  private record PageRead(long request, long offset, long end) {
-    PageRead merge(PageRead other) {
-      return new PageRead(
-          Math.max(request, other.request),
-          Math.min(offset, other.offset),
-          Math.max(end, other.end));
-    }
-  }
-
-  /** The action that is required before a reply with a file's length is sent. */
-  enum Action {
-    NONE,
-    DROP_PAGES,
-    /** Another request has already started the drop, so this one only waits for it. */
-    AWAIT_DROP
-  }
-
-  CachedFile(InodeId inode, Scheduler scheduler) {
+  CachedFile(InodeId inode, Scheduler scheduler, int pageBytes) {
     this.inode = inode;
     this.notifying = scheduler.newSemaphore(1, true);
-    this.appended = new AppendedLength(inode, scheduler);
+    this.resetting = scheduler.newSemaphore(1, true);
+    this.state = new KernelFileState(pageBytes);
     this.scheduler = scheduler;
     this.mappedWrites =
         new MappedWriteCommitter(scheduler::nanoTime, scheduler.newSemaphore(1, true));
   }
 
+  /** Applies an event or a query to the state. Actions are left to {@link KernelActionExecutor}. */
+  synchronized <T> T withState(Function<KernelFileState, T> event) {
+    return event.apply(state);
+  }
+
+  /** Applies an event that requires no action. */
+  synchronized void record(Consumer<KernelFileState> event) {
+    event.accept(state);
+  }
+
   // ---- handles ----
 
-  /**
-   * Adds a handle, and clears the stale length if the file has no other writer. Losing writes
-   * invalidates the kernel's attributes, so the permission check of this open has fetched them
-   * again. The kernel has accepted that length unless a write overlapped the request.
-   */
   synchronized void onOpened(CachedHandle handle, boolean isInherited) {
     FileHandleRecord saved = handle.saved;
     if (saved != null && isInherited) {
-      staleLength = Math.max(staleLength, saved.staleLength());
-      onCached(UNKNOWN);
-    } else if (saved != null && staleLength > 0) {
-      setStaleLength(hasWriter() ? staleLength : 0);
-      saved.setStaleLength(staleLength);
+      state.onHandleInherited(saved.staleLength());
+    } else if (saved != null && state.staleLength() > 0) {
+      if (!hasWriter()) {
+        state.onOpenWithoutWriter();
+      }
+      saveStaleLength();
+      saved.setStaleLength(state.staleLength());
     }
-    if (handle.isWritable() && reads == null) {
-      reads = new ArrayDeque<>(0); // no earlier read can overtake a write
-    }
-    isShared |= !handles.isEmpty();
+    state.onHandleAdded(handle.isWritable(), handles.isEmpty());
     handles.add(handle);
   }
 
@@ -245,144 +156,7 @@ final class CachedFile {
     unverified.clear();
   }
 
-  // ---- the length ----
-
-  synchronized long length() {
-    return length;
-  }
-
-  /** Whether another host has extended the file beyond the length that the kernel was given. */
-  synchronized boolean isExtended(Attributes now) {
-    return now.dataVersion() > version && now.length() > length;
-  }
-
-  /**
-   * Whether the kernel's length is too short although the file is not {@linkplain #isExtended
-   * extended}, because this mount's last append has landed after another host's.
-   */
-  synchronized boolean isAppendMoved(Attributes now) {
-    long appendedEnd = appended.end;
-    return appendedEnd != 0
-        && now.length() > appendedEnd
-        && (length == UNKNOWN || (now.dataVersion() == version && now.length() > length));
-  }
-
-  /**
-   * Whether a reply with these attributes could raise the kernel's length ahead of the reply to
-   * this mount's last append, while another handle may read the file.
-   */
-  synchronized boolean mayOvertakeAppend(Attributes now) {
-    long appendedEnd = appended.end;
-    return isShared
-        && appendedEnd != 0
-        && now.length() >= appendedEnd
-        && now.length() <= length
-        && now.length() != appended.notified;
-  }
-
-  /** Returns whether a reply with these attributes would change the recorded length or version. */
-  synchronized boolean isNews(Attributes now) {
-    return length == UNKNOWN
-        || now.dataVersion() > version
-        || (now.dataVersion() == version && now.length() != length);
-  }
-
-  /**
-   * Returns the action that is required before the kernel is given this length. The pages must be
-   * dropped if another host has extended the file.
-   *
-   * @param orUnknown whether they must also be dropped if the kernel's length is unknown
-   */
-  synchronized Action beforeLength(Attributes now, boolean orUnknown) {
-    if (!isExtended(now) && !(orUnknown && length == UNKNOWN)) {
-      return Action.NONE;
-    }
-    boolean isFirst = now.dataVersion() > droppedVersion;
-    droppedVersion = Math.max(droppedVersion, now.dataVersion());
-    return isFirst ? Action.DROP_PAGES : Action.AWAIT_DROP;
-  }
-
-  /**
-   * Returns whether the kernel must be notified of this length, as after another host's extension.
-   *
-   * @param evenIfKnown whether to notify it even of a length that it was already given, because it
-   *     may have discarded that reply
-   */
-  synchronized boolean mustRaise(Attributes now, boolean evenIfKnown) {
-    if (length == UNKNOWN) {
-      version = Math.max(version, now.dataVersion()); // ignore older replies
-    }
-    boolean raises =
-        now.dataVersion() >= raisedVersion
-            && (isExtended(now) || (evenIfKnown && now.dataVersion() >= version));
-    if (raises) {
-      raisedVersion = now.dataVersion();
-      recordIfGreatest(now);
-    }
-    return raises;
-  }
-
-  @GuardedBy("this")
-  private void recordIfGreatest(Attributes now) {
-    if (now.length() > greatestLength) {
-      greatestLength = now.length();
-      greatestVersion = now.dataVersion();
-    }
-  }
-
-  /**
-   * Returns whether another host has truncated the file below a length that the kernel may still
-   * have, while earlier readers are at work. A short read would not lower that length, because
-   * Linux ignores its result if it overlaps another one.
-   */
-  synchronized boolean hasShrunkUnderReaders(CachedHandle opened) {
-    return isShared
-        && opened.openedVersion > greatestVersion
-        && opened.openedLength < greatestLength
-        && !hasWriter();
-  }
-
-  /** Whether these attributes may be longer than the file is in the kernel. */
-  synchronized boolean mayRaise(Attributes now) {
-    return now.length() > appended.end && (isExtended(now) || now.length() > greatestLength);
-  }
-
-  /** Records the reply to a truncate, whose length the kernel always accepts. */
-  synchronized void onTruncateReply(Attributes now) {
-    greatestLength = 0;
-    onReply(now);
-  }
-
-  /** Records a length that the kernel has, or is about to get. */
-  synchronized void onLength(Attributes now) {
-    recordIfGreatest(now);
-    if (now.dataVersion() >= version) {
-      version = now.dataVersion();
-      length = now.length();
-    }
-  }
-
-  /**
-   * Records the length in a reply. If the length has changed, the kernel will drop all pages, and
-   * {@link MappedWriteCommitter} must expect the resulting write-back.
-   */
-  synchronized void onReply(Attributes now) {
-    if (now.length() != length) {
-      mappedWrites.expectInvalidation();
-    }
-
-    onLength(now);
-  }
-
-  /** Records the version of an open, and its length if the kernel has that. */
-  synchronized void onOpenedAt(Attributes now, boolean kernelHasLength) {
-    if (length == UNKNOWN) {
-      version = Math.max(version, now.dataVersion());
-      if (kernelHasLength) {
-        onLength(now);
-      }
-    }
-  }
+  // ---- versions ----
 
   /**
    * Registers an action that runs if this mount's next commit reveals that another host has changed
@@ -401,9 +175,7 @@ final class CachedFile {
       }
       watch = null;
     }
-    if (version == previous) {
-      version = dataVersion;
-    }
+    state.onChangedLocally(previous, dataVersion);
     ServedPages.ServedFile pages = served;
     if (pages != null) {
       pages.changedLocally(previous, dataVersion);
@@ -431,50 +203,40 @@ final class CachedFile {
 
   // ---- lost data ----
 
-  /**
-   * Returns whether the kernel might pad the file with zeros if a read ends at this offset. For
-   * example, if the last 2 MiB of a 10 MiB file were lost, the kernel still expects 10 MiB, and
-   * could show zeros after 8 MiB.
-   *
-   * <p>A short read makes the kernel correct its length instead, but only if no write overlaps the
-   * read. The mount cannot rule out such a write, which may still be in the kernel, waiting for the
-   * page that is being read.
-   */
-  boolean wouldPad(long end) {
-    return end < staleLength;
+  /** See {@link KernelFileState#wouldPad}. */
+  synchronized boolean wouldPad(long end) {
+    return state.wouldPad(end);
   }
 
   /** Records, also for later workers, that the open handles have lost data up to this offset. */
   synchronized void onDataLost(long end) {
-    setStaleLength(Math.max(staleLength, end));
+    state.onDataLost(end);
+    saveStaleLength();
     forEachSaved(FileHandleRecord::markLostData);
   }
 
-  /**
-   * Records a truncate. It clears the stale length, because the kernel always accepts the length in
-   * the reply to a truncate.
-   */
   synchronized void onTruncated() {
-    setStaleLength(0);
+    state.onTruncated();
+    saveStaleLength();
     allowLaterVersions();
   }
 
-  /**
-   * Updates the stale length after an append. The kernel appends at its own length, so the append
-   * shows whether that length is still too great.
-   */
   synchronized void onAppended(CachedHandle handle, long kernelLength, long actualLength) {
     FileHandleRecord saved = handle.saved;
-    if (staleLength > 0 && saved != null && !saved.hasLostData()) {
-      // An append through a handle that has lost data is ignored, because it may be lost too.
-      setStaleLength(kernelLength > actualLength ? kernelLength : 0);
+    // An append through a handle that has lost data is ignored, because it may be lost too.
+    if (state.staleLength() > 0 && saved != null && !saved.hasLostData()) {
+      state.onAppendAfterLoss(kernelLength, actualLength);
+      saveStaleLength();
     }
   }
 
+  /**
+   * Saves the stale length in each handle's record, so that it survives a restart of the worker.
+   */
   @GuardedBy("this")
-  private void setStaleLength(long newLength) {
-    staleLength = newLength;
-    forEachSaved(saved -> saved.setStaleLength(newLength));
+  private void saveStaleLength() {
+    long staleLength = state.staleLength();
+    forEachSaved(saved -> saved.setStaleLength(staleLength));
   }
 
   @GuardedBy("this")
@@ -482,44 +244,7 @@ final class CachedFile {
     handles.stream().map(handle -> handle.saved).filter(Objects::nonNull).forEach(change);
   }
 
-  // ---- reads and writes ----
-
-  /** Records a read into the page cache. Must be called before the data is read. */
-  synchronized void beforeRead(long request, long offset, long bytes) {
-    onCached(offset + bytes);
-    if (reads != null) {
-      if (reads.size() == READS_MAX) {
-        reads.addFirst(reads.removeFirst().merge(reads.removeFirst()));
-      }
-      reads.addLast(new PageRead(request, offset, offset + bytes));
-    }
-  }
-
-  /** Records a write that ends at this offset according to the kernel. */
-  synchronized void onWritten(long end) {
-    length = Math.max(length, end);
-    writtenEnd = end;
-  }
-
-  /** Records that the kernel may have pages up to this offset. */
-  synchronized void onCached(long end) {
-    cachedEnd = Math.max(cachedEnd, end);
-    cachedEndAfterDrop = Math.max(cachedEndAfterDrop, end);
-  }
-
-  synchronized boolean isWriting() {
-    return writingAt != UNKNOWN;
-  }
-
-  /**
-   * Returns whether an append has arrived too early: the kernel has placed it after data that the
-   * mount has not received yet.
-   */
-  synchronized boolean isEarly(long offset, long actualLength) {
-    return offset != writtenEnd
-        && offset != actualLength
-        && offset > (length == UNKNOWN ? actualLength : length);
-  }
+  // ---- direct writes ----
 
   /**
    * Waits until a write to a direct handle may start. This applies to handles that bypass the page
@@ -532,12 +257,13 @@ final class CachedFile {
    *
    * @param actualLength the file's length for an append, otherwise the offset
    */
-  synchronized void beginDirectWrite(long offset, long actualLength) throws InterruptedIOException {
-
+  synchronized void beginDirectWrite(KernelWrite write, long actualLength)
+      throws InterruptedIOException {
     long left = BriefWait.MAX.toNanos();
     try {
-      while (isWriting() || (left > 0 && isEarly(offset, actualLength))) {
-        boolean isWriting = isWriting();
+      while (state.isWritingDirectly()
+          || (left > 0 && state.isEarly(write.offset(), actualLength))) {
+        boolean isWriting = state.isWritingDirectly();
         long began = scheduler.nanoTime();
         scheduler.waitOn(this, isWriting ? Long.MAX_VALUE : left);
         left = isWriting ? BriefWait.MAX.toNanos() : left - (scheduler.nanoTime() - began);
@@ -546,48 +272,12 @@ final class CachedFile {
       Thread.currentThread().interrupt();
       throw new InterruptedIOException("interrupted while an earlier write was in progress");
     }
-    writingAt = offset;
-  }
-
-  /**
-   * Returns whether the kernel may have pages from this offset on, which must then be dropped. It
-   * must be called after the data of a direct write was stored.
-   */
-  synchronized boolean beforeDrop(long pageStart) {
-    cachedEndAfterDrop = Math.min(cachedEnd, pageStart);
-    return cachedEnd > pageStart;
+    state.onDirectWrite(write.offset(), write.appends());
   }
 
   synchronized void endDirectWrite() {
-    writingAt = UNKNOWN;
-    cachedEnd = cachedEndAfterDrop;
+    state.onDirectWriteEnded();
     scheduler.signalAll(this);
-  }
-
-  /**
-   * Returns the offset of the cached page whose padding would become readable if the kernel got
-   * this length during a direct write. Returns {@link #UNKNOWN} if there is no such page.
-   */
-  synchronized long exposedPage(Attributes now, int pageBytes) {
-    long pageStart = writingAt - writingAt % pageBytes;
-    return now.length() > writingAt && cachedEnd > pageStart ? pageStart : UNKNOWN;
-  }
-
-  /**
-   * Whether a read has overtaken a buffered write. Must be called after the data is written.
-   *
-   * <p>The kernel copies written data into its cached page and then sends the write. If the page is
-   * invalidated in between, as by another process's open, a read can fetch it again before the
-   * write has been served. The kernel would then keep the old content, or zeros in place of
-   * appended data. Requests are numbered in the order in which the kernel sends them, which reveals
-   * such a read. It sends a file's buffered writes one at a time, so earlier reads are forgotten.
-   */
-  synchronized boolean isOvertaken(long request, long offset, long bytes) {
-    if (reads == null) {
-      return false;
-    }
-    reads.removeIf(read -> read.request < request);
-    return reads.stream().anyMatch(read -> read.offset < offset + bytes && offset < read.end);
   }
 
   // ---- mappings ----

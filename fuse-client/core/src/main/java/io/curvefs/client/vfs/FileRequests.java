@@ -12,6 +12,7 @@ import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.pagecache.CacheValidity;
 import io.curvefs.client.pagecache.CachedHandle;
 import io.curvefs.client.pagecache.KernelWrite;
 import io.curvefs.client.pagecache.KernelWrite.Written;
@@ -183,12 +184,14 @@ public final class FileRequests {
     if ((flags & ACCESS_MODE) == READ_WRITE) {
       vfs.handles().allowMapping(opened.handle());
     }
-    return cache.finishOpen(
-        open.cached,
-        open.data,
-        new PageCache.CacheValidity(!opened.lengthChanged(), opened.keepPages()),
-        (flags & ACCESS_MODE) == WRITE_ONLY ? null : () -> vfs.reads().lastKnown(open),
-        appendsAtCommit(flags) && (flags & DIRECT) == 0);
+    return cache
+        .opens()
+        .finish(
+            open.cached,
+            open.data,
+            new CacheValidity(!opened.lengthChanged(), opened.keepPages()),
+            (flags & ACCESS_MODE) == WRITE_ONLY ? null : () -> vfs.reads().lastKnown(open),
+            appendsAtCommit(flags) && (flags & DIRECT) == 0);
   }
 
   private boolean appendsAtCommit(int flags) {
@@ -208,13 +211,15 @@ public final class FileRequests {
   private void beforeRead(Io read, int bytes) throws IOException {
     if (read.usesPageCache) {
       FileHandle open = files.use(read.handle);
-      cache.beforeRead(
-          open.cached,
-          open.data,
-          read.id,
-          read.offset,
-          bytes,
-          () -> namespace.lastKnown(read.inode));
+      cache
+          .io()
+          .beforeRead(
+              open.cached,
+              open.data,
+              read.id,
+              read.offset,
+              bytes,
+              () -> namespace.lastKnown(read.inode));
     }
   }
 
@@ -229,7 +234,7 @@ public final class FileRequests {
       vfs.reads().read(read.handle, read.offset, dst);
     }
     if (read.usesPageCache) {
-      cache.beforeReadReply(dst);
+      cache.io().beforeReadReply(dst);
     }
   }
 
@@ -240,17 +245,17 @@ public final class FileRequests {
     KernelWrite request =
         new KernelWrite(handle, write.id, write.offset, src.remaining(), write.appends(), store);
     if (write.usesPageCache) {
-      return cache.writeBuffered(request, vfs.state().currentRequest().isResent()).bytes();
+      return cache.io().writeBuffered(request, vfs.state().currentRequest().isResent()).bytes();
     }
     // fcntl(2) may have set O_DIRECT on a handle that bypasses the page cache anyway.
     if (write.has(DIRECT) && !appendsAtCommit(write.flags)) {
-      return cache.write(request).bytes();
+      return cache.io().write(request).bytes();
     }
     // For a direct handle, the kernel does not drop cached pages, remove file capabilities or
     // implement O_SYNC, so the mount does all three.
     vfs.xattrs().removeCapability(write.inode);
     long length = write.appends() ? vfs.writes().lastLength(write.handle) : write.offset;
-    Written written = cache.writeDirect(request, length);
+    Written written = cache.io().writeDirect(request, length);
     if (write.has(DATA_SYNC)) {
       vfs.writes().flush(write.handle);
     }

@@ -9,6 +9,7 @@ import io.curvefs.client.meta.lease.EntryName;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MappedFileClient;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.pagecache.CacheValidity;
 import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.pagecache.StaleReadGuard;
 import io.curvefs.client.state.FileHandleRecord;
@@ -125,7 +126,7 @@ public final class HandleOperations {
     } else if (content != null) {
       files.get(handle).setPendingContent(content);
     }
-    PageCache.CacheValidity caches = pageCache.recordOpen(reported);
+    CacheValidity caches = pageCache.opens().record(reported);
     return new OpenResult(handle, caches.pagesAreCurrent(), !caches.lengthIsCurrent());
   }
 
@@ -287,7 +288,7 @@ public final class HandleOperations {
         files.add(new OpenedInode(attributes, empty, meta.scheduler().bootNanos()), owner);
     files.get(handle).setBypassesJournal(bypassesJournal);
     pageCache.versions().recordAttributes(attributes);
-    pageCache.recordOpen(attributes);
+    pageCache.opens().record(attributes);
     return new OpenResult(handle, true, false);
   }
 

@@ -140,7 +140,7 @@ public final class ReadOperations {
       served.record(offset, dst.slice(dst.position() - count, count), count + dst.remaining());
     }
     if (dst.hasRemaining()) {
-      files.pageCache.onShortRead(open.cached, offset + count);
+      files.pageCache.io().onShortRead(open.cached, offset + count);
     }
   }
 

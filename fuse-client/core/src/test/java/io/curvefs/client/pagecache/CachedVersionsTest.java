@@ -26,11 +26,11 @@ class CachedVersionsTest {
   @Test
   void a_file_that_only_this_mount_changes_needs_no_invalidation() {
     cache.versions().recordAttributes(at(0));
-    assertThat(cache.recordOpen(at(0)).lengthIsCurrent()).isTrue();
+    assertThat(cache.opens().record(at(0)).lengthIsCurrent()).isTrue();
 
     cache.changedLocally(FILE, 0, 1);
     cache.versions().recordAttributes(at(1));
-    assertThat(cache.recordOpen(at(1)).lengthIsCurrent()).isTrue();
+    assertThat(cache.opens().record(at(1)).lengthIsCurrent()).isTrue();
   }
 
   @Test
@@ -38,14 +38,14 @@ class CachedVersionsTest {
     cache.versions().recordAttributes(at(1));
     cache.versions().recordAttributes(at(2));
     cache.versions().recordAttributes(at(2));
-    assertThat(cache.recordOpen(at(2)).lengthIsCurrent()).isFalse();
+    assertThat(cache.opens().record(at(2)).lengthIsCurrent()).isFalse();
     CachedHandle handle = cache.open(FILE, at(2), null);
     cache.versions().recordUse(handle);
     assertThat(cache.versions().isCurrent(at(2))).isFalse();
 
     cache.versions().refreshLength(handle);
     cache.versions().recordAttributes(at(2));
-    assertThat(cache.recordOpen(at(2)).lengthIsCurrent()).isTrue();
+    assertThat(cache.opens().record(at(2)).lengthIsCurrent()).isTrue();
     assertThat(cache.versions().isCurrent(at(2))).isTrue();
   }
 
@@ -59,6 +59,6 @@ class CachedVersionsTest {
 
     cache.changedLocally(FILE, 2, 3);
     assertThat(cache.versions().hasLength(at(3))).isTrue();
-    assertThat(cache.recordOpen(at(3)).lengthIsCurrent()).isFalse();
+    assertThat(cache.opens().record(at(3)).lengthIsCurrent()).isFalse();
   }
 }

@@ -15,13 +15,13 @@ public final class KernelCacheFixture {
   public void read(Attributes file) {
     cache.versions().recordAttributes(file);
     CachedHandle handle = cache.open(file.id(), file, null);
-    cache.recordOpen(file);
+    cache.opens().record(file);
     cache.versions().recordUse(handle);
     cache.release(handle);
   }
 
   public boolean keepsPages(Attributes file) {
-    return cache.recordOpen(file).pagesAreCurrent();
+    return cache.opens().record(file).pagesAreCurrent();
   }
 
   public void clear() {

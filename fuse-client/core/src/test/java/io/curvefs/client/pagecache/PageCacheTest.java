@@ -1,6 +1,7 @@
 package io.curvefs.client.pagecache;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatNoException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.client.meta.Attributes;
@@ -54,8 +55,19 @@ class PageCacheTest {
   private CachedHandle open(InodeId inode) {
     cache.versions().recordAttributes(at(inode, 1, 10));
     CachedHandle opened = cache.open(inode, at(inode, 1, 10), null);
-    cache.recordOpen(at(inode, 1, 10));
+    cache.opens().record(at(inode, 1, 10));
     return opened;
+  }
+
+  private static void append(CachedHandle appender, long end) {
+    appender.file().record(state -> state.onWritten(end));
+    appender.file().record(state -> state.onDirectWriteReply(end, true));
+  }
+
+  private boolean openLowersLength(Attributes now) {
+    CachedFile file = cache.open(FILE, now, null).file();
+    return file.withState(state -> state.onOpenEnding(now.dataVersion(), now.length(), () -> false))
+        .contains(KernelAction.Step.START_RESET);
   }
 
   @AfterEach
@@ -74,7 +86,7 @@ class PageCacheTest {
 
   @Test
   void local_changes_and_closed_files_cause_no_notifications() {
-    handle.file().onWritten(20);
+    handle.file().record(state -> state.onWritten(20));
     cache.beforeReply(at(2, 20)); // overtakes the report of the commit
     cache.changedLocally(FILE, 1, 2);
     cache.changedLocally(FILE, 2, 3);
@@ -88,47 +100,41 @@ class PageCacheTest {
   void a_first_open_raises_a_stale_length_and_drops_pages_only_for_other_readers() {
     cache.release(handle);
     cache.open(FILE, at(2, 20), null);
-    cache.recordOpen(at(2, 20));
+    cache.opens().record(at(2, 20));
     assertThat(sent).containsExactly("raise 20");
     cache.open(FILE, at(2, 20), null);
-    cache.recordOpen(at(3, 30));
+    cache.opens().record(at(3, 30));
     assertThat(sent).containsExactly("raise 20", "drop", "raise 30");
   }
 
   @Test
   void a_slow_open_does_not_raise_the_length_after_the_open_of_a_truncated_version() {
-    CachedFile file = handle.file();
-    assertThat(file.mustRaise(at(2, 20), true)).isTrue();
-    assertThat(file.mustRaise(at(3, 5), true)).isTrue();
-
-    assertThat(file.mustRaise(at(2, 20), true)).isFalse();
-    assertThat(file.mustRaise(at(3, 5), true)).isTrue();
+    cache.opens().record(at(3, 5));
+    cache.opens().record(at(2, 20));
+    assertThat(sent).contains("raise 5").doesNotContain("raise 20");
   }
 
   @Test
   void only_an_open_of_a_truncated_version_beside_other_readers_lowers_the_length() {
-    CachedFile file = handle.file();
     cache.beforeReply(at(2, 20));
-
-    assertThat(file.hasShrunkUnderReaders(cache.open(FILE, at(1, 10), null))).isFalse();
-    assertThat(file.hasShrunkUnderReaders(cache.open(FILE, at(3, 20), null))).isFalse();
-    CachedHandle truncated = cache.open(FILE, at(4, 5), null);
-    assertThat(file.hasShrunkUnderReaders(truncated)).isTrue();
-
+    assertThat(openLowersLength(at(1, 10))).isFalse();
+    assertThat(openLowersLength(at(3, 20))).isFalse();
+    assertThat(openLowersLength(at(4, 5))).isTrue();
     cache.beforeTruncateReply(at(4, 5));
-
-    assertThat(file.hasShrunkUnderReaders(truncated)).isFalse();
+    assertThat(openLowersLength(at(4, 5))).isFalse();
   }
 
   @Test
   void a_reset_lowers_the_length_but_never_raises_it() throws ErrorCodeException {
     assertThatThrownBy(() -> cache.beforeResetReply(at(2, 20)))
         .isInstanceOf(ErrorCodeException.class);
-    assertThat(handle.file().length()).isEqualTo(10);
+    assertThat(cache.exposesPadding(at(9, 10))).isFalse();
+    assertThat(cache.exposesPadding(at(9, 11))).isTrue();
 
     cache.beforeResetReply(at(3, 5));
 
-    assertThat(handle.file().length()).isEqualTo(5);
+    assertThat(cache.exposesPadding(at(9, 5))).isFalse();
+    assertThat(cache.exposesPadding(at(9, 6))).isTrue();
   }
 
   @Test
@@ -136,7 +142,7 @@ class PageCacheTest {
     cache.release(handle);
     cache.versions().recordAttributes(at(3, 0));
     cache.open(FILE, at(2, 20), null);
-    cache.recordOpen(at(2, 20));
+    cache.opens().record(at(2, 20));
     assertThat(sent).isEmpty();
   }
 
@@ -152,20 +158,21 @@ class PageCacheTest {
   /** The kernel discards a reply that overlaps an append, and would pad the read with zeros. */
   @Test
   void only_the_reply_to_a_truncate_is_known_to_shorten_a_file_with_appends() {
-    handle.file().appended.end = 10;
+    append(handle, 10);
     cache.beforeReply(at(2, 4));
-    assertThat(handle.file().appended.resetIfTooLong(kernel, 4)).isTrue();
+    assertThatThrownBy(() -> cache.io().onShortRead(handle, 4))
+        .isInstanceOf(ErrorCodeException.class);
 
-    handle.file().appended.end = 10;
+    append(handle, 10);
     cache.beforeTruncateReply(at(3, 4));
-    assertThat(handle.file().appended.resetIfTooLong(kernel, 4)).isFalse();
+    assertThatNoException().isThrownBy(() -> cache.io().onShortRead(handle, 4));
   }
 
   /** The kernel discards the reply after a notification, and so drops no page itself. */
   @Test
   void the_padded_page_of_an_inherited_appender_is_dropped_before_the_length_grows() {
     cache.release(handle);
-    cache.open(FILE, null, null).file().appended.end = 10;
+    append(cache.open(FILE, null, null), 10);
     cache.beforeReply(at(2, 20));
     assertThat(sent).containsExactly("drop", "raise 20");
   }
@@ -173,8 +180,7 @@ class PageCacheTest {
   /** A reply that raised the length could zero the appends that follow it. */
   @Test
   void the_length_of_an_append_is_notified_once_before_a_reply_if_the_file_may_be_read() {
-    handle.file().onWritten(12);
-    handle.file().appended.end = 12;
+    append(handle, 12);
     cache.beforeReply(at(1, 12));
     assertThat(sent).as("without a second handle").isEmpty();
 
@@ -191,8 +197,7 @@ class PageCacheTest {
   @Test
   void the_length_of_an_append_is_not_notified_behind_a_read_of_the_last_page() {
     cache.open(FILE, at(1, 10), null);
-    handle.file().onWritten(12);
-    handle.file().appended.end = 12;
+    append(handle, 12);
     kernel.onInvalidateAttributes = inode -> sent.add("discard the reply");
 
     kernel.isLastPageBeingRead = true;
@@ -206,7 +211,7 @@ class PageCacheTest {
 
   @Test
   void a_listing_leaves_the_length_after_a_moved_append_to_a_lookup() {
-    handle.file().appended.end = 10;
+    append(handle, 10);
     assertThat(cache.exposesPadding(at(1, 10))).isFalse();
     assertThat(cache.exposesPadding(at(1, 20))).isTrue();
   }
@@ -242,7 +247,7 @@ class PageCacheTest {
     kernel.onDropPages =
         (inode, from) -> sent.add(inode.equals(FILE) ? "drop" : "" + stalledRead.join());
     for (int other = 100; other < 110; other++) {
-      cache.startDrop(new InodeId(other));
+      cache.onWrittenBeforeRestart(new InodeId(other));
     }
     cache.beforeReply(at(2, 20));
     assertThat(sent).containsExactly("raise 10", "drop", "raise 20");
@@ -274,7 +279,7 @@ class PageCacheTest {
 
   @Test
   void the_reply_that_shortens_a_file_for_an_opener_is_not_discarded() {
-    cache.recordOpen(at(2, 0));
+    cache.opens().record(at(2, 0));
     cache.beforeReply(at(3, 5));
     assertThat(sent).isEmpty();
   }

@@ -1,0 +1,116 @@
+package io.curvefs.client.pagecache;
+
+import io.curvefs.client.file.FileAttributeView.AttributeSource;
+import io.curvefs.client.file.FileIo;
+import io.curvefs.client.pagecache.KernelWrite.Written;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+
+/** Serves the kernel's reads and writes so that they leave no wrong page cached. Thread-safe. */
+public final class PageCacheIo {
+  private final Kernel kernel;
+  private final KernelActionExecutor executor;
+
+  PageCacheIo(Kernel kernel, KernelActionExecutor executor) {
+    this.kernel = kernel;
+    this.executor = executor;
+  }
+
+  /**
+   * Records a read into the page cache, after committing this mount's appends in its range. Once a
+   * read is recorded, appends have to wait for it. The read therefore waits for those commits
+   * first, including those of appends that arrive meanwhile. A reader such as {@code tail -f} thus
+   * does not delay the program that is appending.
+   */
+  public void beforeRead(
+      CachedHandle handle, FileIo data, long id, long offset, int bytes, AttributeSource committed)
+      throws IOException {
+    CachedFile file = handle.file();
+    file.record(KernelFileState::onReadWaiting);
+    try {
+      boolean hasWaited = data.commitAppends(offset + bytes);
+      while (hasWaited && offset < committed.get().length()) {
+        hasWaited = data.commitAppends(offset + bytes);
+      }
+      file.record(state -> state.onRead(id, offset, bytes));
+    } finally {
+      file.record(KernelFileState::onReadWaitEnded);
+    }
+  }
+
+  /**
+   * Checks a read that has reached the end of the file. It fails if the kernel's length is greater,
+   * because the kernel might then pad the data with zeros.
+   */
+  public void onShortRead(CachedHandle handle, long end) throws ErrorCodeException {
+    if (handle.file().wouldPad(end)) {
+      throw FileIo.dataDropped(handle.file().inode);
+    }
+    if (!executor.run(handle.file(), state -> state.onShortRead(end))) {
+      throw new ErrorCodeException(ErrorCode.EINTR);
+    }
+  }
+
+  /**
+   * Rejects a read-ahead that ends at least a page short of its request. It must be called before
+   * the reply to every read into the page cache, with or without a handle.
+   */
+  public void beforeReadReply(ByteBuffer dst) throws ErrorCodeException {
+    int page = kernel.pageBytes();
+    if (dst.limit() > page && dst.remaining() >= page) {
+      // The kernel is reading ahead in a file that has shrunk. Given several short replies, it
+      // would take the length from the first and pad the others with zeros. After an error it reads
+      // one page at a time instead, which is safe.
+      throw new ErrorCodeException(ErrorCode.ESTALE);
+    }
+  }
+
+  /** Serves a write through the page cache, and drops the file's pages if they may now be wrong. */
+  public Written writeBuffered(KernelWrite write, boolean isResent) throws IOException {
+    CachedFile file = write.handle().file();
+    file.record(state -> state.onBufferedWrite(write.offset() + write.bytes()));
+    Written written = write(write);
+    executor.run(file, state -> state.onBufferedWriteStored(write, written.at(), isResent));
+    return written;
+  }
+
+  /** Serves a write to a direct handle; see {@link CachedFile#beginDirectWrite}. */
+  public Written writeDirect(KernelWrite write, long actualLength) throws IOException {
+    CachedFile file = write.handle().file();
+    Written written = new Written(write.offset(), 0);
+    file.beginDirectWrite(write, actualLength);
+    try {
+      written = write(write);
+    } finally {
+      endDirectWrite(file, Math.min(write.offset(), written.at()));
+    }
+    long end = write.offset() + written.bytes();
+    file.record(state -> state.onDirectWriteReply(end, write.appends()));
+    return written;
+  }
+
+  private void endDirectWrite(CachedFile file, long offset) {
+    try {
+      executor.run(file, state -> state.onDirectWriteStored(offset));
+    } finally {
+      file.endDirectWrite();
+    }
+  }
+
+  /**
+   * Serves a write without dropping any pages. That suffices for O_DIRECT, for which the kernel
+   * drops them itself.
+   */
+  public Written write(KernelWrite write) throws IOException {
+    CachedFile file = write.handle().file();
+    Written written = write.store().run();
+    long kernelEnd = write.offset() + written.bytes();
+    file.record(state -> state.onWritten(kernelEnd));
+    if (write.appends()) {
+      file.onAppended(write.handle(), kernelEnd, written.at() + written.bytes());
+    }
+    return written;
+  }
+}

@@ -1,0 +1,47 @@
+package io.curvefs.client.pagecache;
+
+import java.util.ArrayDeque;
+import java.util.Deque;
+
+/**
+ * The reads into the page cache that may have overtaken a buffered write. Not thread-safe.
+ *
+ * <p>The kernel copies written data into its cached page and then sends the write. If the page is
+ * invalidated in between, as by another process's open, a read can fetch it again before the write
+ * has been served. The kernel would then keep the old content, or zeros in place of appended data.
+ * Requests are numbered in the order in which the kernel sends them, which reveals such a read.
+ */
+final class RecentPageReads {
+  /**
+   * The maximum number of recorded reads. Beyond it, the oldest two are merged into one range,
+   * which at worst causes an unnecessary invalidation.
+   */
+  private static final int READS_MAX = 256;
+
+  private final Deque<PageRead> reads = new ArrayDeque<>(0);
+
+  private record PageRead(long request, long offset, long end) {
+    PageRead merge(PageRead other) {
+      return new PageRead(
+          Math.max(request, other.request),
+          Math.min(offset, other.offset),
+          Math.max(end, other.end));
+    }
+  }
+
+  void add(long request, long offset, long bytes) {
+    if (reads.size() == READS_MAX) {
+      reads.addFirst(reads.removeFirst().merge(reads.removeFirst()));
+    }
+    reads.addLast(new PageRead(request, offset, offset + bytes));
+  }
+
+  /**
+   * Whether a read has overtaken this write, whose data is stored by now. The kernel sends a file's
+   * buffered writes one at a time, so earlier reads are forgotten.
+   */
+  boolean haveOvertaken(long request, long offset, long bytes) {
+    reads.removeIf(read -> read.request < request);
+    return reads.stream().anyMatch(read -> read.offset < offset + bytes && offset < read.end);
+  }
+}
