@@ -50,7 +50,7 @@ final class KernelFileState {
   /** The data version of that length, advanced by this mount's own changes. */
   private long version;
 
-  /** The greatest length that the kernel was given since its last truncate, and its version. */
+  /** The greatest length that the kernel has had since its last truncate, and its version. */
   private long greatestLength;
 
   private long greatestVersion;
@@ -501,6 +501,7 @@ final class KernelFileState {
   void onWritten(long end) {
     length = Math.max(length, end);
     writtenEnd = end;
+    recordIfGreatest(end, version);
   }
 
   /** This mount's own change has advanced the data version. */

@@ -125,6 +125,15 @@ class PageCacheTest {
   }
 
   @Test
+  void an_open_lowers_a_length_that_only_a_local_write_has_raised() {
+    handle.file().record(state -> state.onWritten(20));
+    cache.changedLocally(FILE, 1, 2);
+    cache.beforeReply(at(2, 20));
+    assertThat(openLowersLength(at(2, 20))).isFalse();
+    assertThat(openLowersLength(at(3, 15))).isTrue();
+  }
+
+  @Test
   void a_reset_lowers_the_length_but_never_raises_it() throws ErrorCodeException {
     assertThatThrownBy(() -> cache.beforeResetReply(at(2, 20)))
         .isInstanceOf(ErrorCodeException.class);
