@@ -97,6 +97,7 @@ nav:
       - docs/internals/splits.md
       - docs/internals/objects.md
       - docs/internals/caches.md
+      - docs/internals/shared-files.md
       - docs/internals/volumes.md
       - docs/internals/tree-jobs.md
       - docs/internals/restarts.md
