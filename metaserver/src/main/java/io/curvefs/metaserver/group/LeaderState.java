@@ -3,6 +3,7 @@ package io.curvefs.metaserver.group;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.session.ChangeNotices;
 import io.curvefs.metaserver.session.InodeChange;
 import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.session.KernelNameDeadlines;
@@ -62,6 +63,7 @@ public final class LeaderState {
   private final LockDelegationRecalls delegations;
   private final InodeLeaseTable leases;
   private final MappedFileRecalls mappedFiles;
+  private final ChangeNotices notices;
   private final UploadWaiters uploadWaiters = new UploadWaiters();
   private final UploadRequests uploadRequests;
   private final InodeVersionReader versions;
@@ -147,6 +149,7 @@ public final class LeaderState {
             this::onUnresponsiveSession,
             recalls);
     this.mappedFiles = new MappedFileRecalls(term, rows, leases, scheduler);
+    this.notices = new ChangeNotices(term, periods.metadata(), opens, scheduler::nanoTime, recalls);
     this.versions = new InodeVersionReader(rows, leases);
     for (RowView.Row row : rows.scan(RowKeys.prepared(), null, Integer.MAX_VALUE)) {
       PreparedTransaction part = row.parse(PreparedTransaction.parser());
@@ -218,6 +221,10 @@ public final class LeaderState {
     return mappedFiles;
   }
 
+  public ChangeNotices notices() {
+    return notices;
+  }
+
   public UploadWaiters uploadWaiters() {
     return uploadWaiters;
   }
@@ -263,6 +270,7 @@ public final class LeaderState {
     sentRefusals.removeSession(session);
     locks.removeSession(session);
     mappedFiles.removeSession(session);
+    notices.removeSession(session);
     delayingSessions.remove(session);
   }
 

@@ -217,6 +217,7 @@ public final class ServerMetrics implements AutoCloseable {
         });
     counter("curvefs.group.name.waits", group, MetadataRaftGroup::kernelNameWaits);
     counter("curvefs.group.recalls", group, of -> of.recalls().recalls());
+    counter("curvefs.group.notices", group, of -> of.recalls().notices());
     counter("curvefs.group.recall.waits", group, of -> of.recalls().waits());
     counter("curvefs.group.recall.wait.seconds", group, of -> of.recalls().waitSeconds());
     counter("curvefs.group.recall.timeouts", group, of -> of.recalls().timeouts());

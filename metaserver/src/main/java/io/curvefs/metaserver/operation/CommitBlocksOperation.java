@@ -53,7 +53,8 @@ final class CommitBlocksOperation {
     if (commit.getMoved()) {
       requireMovable(commit, id, context);
     }
-    return MutationPlan.of(id, Effect.newBuilder().setCommitBlocks(commit));
+    return MutationPlan.of(
+        id, Effect.newBuilder().setCommitBlocks(commit.toBuilder().clearWritten()));
   }
 
   private static void requireMovable(

@@ -52,7 +52,8 @@ final class PendingWriteOperation {
             .setHost(shortened(given.getHost()))
             .setMountPoint(shortened(given.getMountPoint()))
             .setAge(PendingAge.newBuilder().setTime(context.serverMillis()));
-    return MutationPlan.of(id, Effect.newBuilder().setMarkPending(planned.setWrite(write)));
+    return MutationPlan.of(
+        id, Effect.newBuilder().setMarkPending(planned.setWrite(write).clearWritten()));
   }
 
   static MutationPlan plan(DiscardPending discard, MutationPlanningContext context)

@@ -130,6 +130,9 @@ record MutationService(
      */
     private volatile boolean retriedAllocation;
 
+    /** See {@link ChangeNoticeService#beforeChange}. */
+    private volatile @Nullable Inode plannedOn;
+
     InFlightMutation(MetadataRaftGroup group, MutateRequest request, Deadline deadline) {
       this.group = group;
       this.request = request;
@@ -218,6 +221,7 @@ record MutationService(
           .removedNames()
           .add(session, fileSystem, effects(plan), request.getRemovedNamesMillis());
       SessionOpenInodeTracker.FileKey created = openBeforeOthersSeeIt(leadership, plan);
+      plannedOn = ChangeNoticeService.beforeChange(group, leadership, request);
       return group
           .propose(
               leadership,
@@ -376,6 +380,8 @@ record MutationService(
           touchIfCommitted(leadership, outcome.getInode().getLength());
           yield CompletableFuture.completedFuture(
               reply(outcome, leaseInfo)
+                  .setNotice(
+                      ChangeNoticeService.afterChange(leadership, request, plannedOn, outcome))
                   .setLowSpace(isScarce(leadership, outcome))
                   .setForegroundLoad(request.hasRemoveEntries() && group.foreground().isPresent())
                   .build());

@@ -98,6 +98,10 @@ record NamespaceReadService(
       group.foreground().record();
       return open(group, leadership, request, deadline);
     }
+    if (request.getGetInodes().getAwaitedNotice() != 0
+        && request.getGetInodes().getIdsCount() == 1) {
+      return ChangeNoticeService.await(group, leadership, request);
+    }
     if (request.hasAwaitUploads() || request.hasAwaitUploadRequests() || request.hasListPending()) {
       return pendingWrites.handle(group, leadership, request);
     }

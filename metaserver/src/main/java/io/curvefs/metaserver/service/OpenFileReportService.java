@@ -6,11 +6,13 @@ import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.group.PartitionPlacement;
+import io.curvefs.metaserver.session.ChangeNotices;
 import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
 import io.curvefs.proto.KeepOpenReply;
 import io.curvefs.proto.KeepOpenRequest;
+import io.curvefs.proto.NoticeAcknowledgement;
 import io.curvefs.proto.OpenInode;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
@@ -60,6 +62,7 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
               for (OpenInode closed : request.getClosedList()) {
                 opens.close(file(fileSystem, closed), session, closed.getNumber());
               }
+              updateWatches(leadership.notices(), session, request, opened.keySet());
               recordKernelNames(leadership, session, request);
               InodeLeaseTable leases = leadership.leases();
               if (request.getLeaseTermMin() >= leadership.term()) {
@@ -79,6 +82,20 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
                   ? lease(group, leadership, session, request, reply, isAbandoned)
                   : CompletableFuture.completedFuture(reply.build());
             });
+  }
+
+  private static void updateWatches(
+      ChangeNotices notices, SessionId session, KeepOpenRequest request, Set<FileKey> opened) {
+    int fileSystem = request.getTarget().getFileSystem();
+    if (request.getFullList() && request.getWatches()) {
+      notices.onFullReport(session, opened);
+    } else if (request.getFullList()) {
+      notices.removeSession(session);
+    }
+    request.getClosedList().forEach(closed -> notices.onClosed(session, file(fileSystem, closed)));
+    for (NoticeAcknowledgement done : request.getAcknowledgedNoticesList()) {
+      notices.acknowledge(session, new FileKey(fileSystem, new InodeId(done.getInode())), done);
+    }
   }
 
   private static void recordKernelNames(
@@ -119,15 +136,14 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
     reply.setLease(renewal.lease()).setLeaseMillis((int) renewal.period().toMillis());
     // The barrier follows the wait, so that all polls that were held meanwhile share one.
     long mark = group.raft().barrierMark();
-    CompletableFuture<?> wait =
+    CompletableFuture<@Nullable Void> woken =
         renewal.isNew() // the session is waiting for its new lease
             ? CompletableFuture.completedFuture(null)
-            : atMost(
-                group.scheduler(),
-                leases.awaitRecall(session),
-                Duration.ofMillis(
-                    Math.min(request.getWaitMillis(), leases.periods().pollMillisMax())));
-    return wait.thenCompose(
+            : leases.awaitRecall(session);
+    leadership.notices().onPoll(session, request.getReceivedNotices(), woken);
+    long waitMillis = Math.min(request.getWaitMillis(), leases.periods().pollMillisMax());
+    return atMost(group.scheduler(), woken, Duration.ofMillis(waitMillis))
+        .thenCompose(
             waited ->
                 group.leadership() == leadership && !isAbandoned.getAsBoolean()
                     ? group.readBarrier(mark)
@@ -151,6 +167,7 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
                   reply.addLosingName(inode.value());
                 }
               }
+              ChangeNoticeService.addNotices(group, leadership, request.getTarget(), reply);
               reply.setRecallHasChange(forget.hasChange());
               reply.setHasDelayed(leadership.takeHasDelayed(session));
               return CompletableFuture.completedFuture(

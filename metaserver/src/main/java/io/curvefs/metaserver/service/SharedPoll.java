@@ -22,9 +22,9 @@ import org.slf4j.LoggerFactory;
  * of its own would, with the file system and session for which the whole was authorized.
  * Thread-safe.
  *
- * <p>The response is sent as soon as one part has a recall, an error or a request for a report.
- * Otherwise it follows the last part, but at most {@link #STRAGGLER_WAIT} after the first. The
- * parts that it omits are abandoned, which to their groups is the same as a lost response.
+ * <p>The response is sent as soon as one part has a recall, a notice, an error or a request for a
+ * report. Otherwise it follows the last part, but at most {@link #STRAGGLER_WAIT} after the first.
+ * The parts that it omits are abandoned, which to their groups is the same as a lost response.
  */
 public final class SharedPoll {
   private static final Logger log = LoggerFactory.getLogger(SharedPoll.class);
@@ -97,6 +97,7 @@ public final class SharedPoll {
     if (count == parts
         || result.hasError()
         || reply.getRecalledCount() > 0
+        || reply.getNoticesCount() > 0
         || reply.getSendFullList()) {
       ended.complete(true);
     } else if (count == 1) {

@@ -498,6 +498,11 @@ public final class InodeLeaseTable {
     return earlierTerms.settled().isDone();
   }
 
+  /** Returns a future that completes when {@link #isSettled}, or when the term ends. */
+  public CompletableFuture<?> awaitSettled() {
+    return earlierTerms.settled().copy();
+  }
+
   /** Records that only these sessions may hold leases from earlier leaders. */
   public void settle(Set<SessionId> holders) {
     earlierTerms.retainOnly(holders);

@@ -2,9 +2,13 @@ package io.curvefs.metaserver.session;
 
 import java.util.concurrent.atomic.LongAdder;
 
-/** Counts the lease recalls of one group, over all terms in which this server led. Thread-safe. */
+/**
+ * Counts the lease recalls and notices of one group, over all terms in which this server led.
+ * Thread-safe.
+ */
 public final class RecallCounters {
   final LongAdder recalls = new LongAdder();
+  final LongAdder notices = new LongAdder();
   final LongAdder waits = new LongAdder();
   final LongAdder waitNanos = new LongAdder();
   final LongAdder timeouts = new LongAdder();
@@ -12,6 +16,11 @@ public final class RecallCounters {
   /** Recalls, counted once for each holder. */
   public long recalls() {
     return recalls.sum();
+  }
+
+  /** Notices of changes to open files, counted once for each watcher. */
+  public long notices() {
+    return notices.sum();
   }
 
   /** Changes that have begun to wait for a recall. */

@@ -185,6 +185,24 @@ public final class SessionOpenInodeTracker {
     return bySession.getOrDefault(session, Map.of()).containsKey(file);
   }
 
+  /** Whether a session other than this one is known to hold the file open. */
+  public synchronized boolean isOpenByOthers(FileKey file, SessionId session) {
+    return opens.getOrDefault(file, 0) > (isOpenBy(file, session) ? 1 : 0);
+  }
+
+  /** Returns the other sessions that hold the file open, each with the number of its last open. */
+  public synchronized Map<SessionId, Long> opensByOthers(FileKey file, SessionId session) {
+    Map<SessionId, Long> others = new HashMap<>();
+    bySession.forEach(
+        (other, files) -> {
+          Long number = files.get(file);
+          if (number != null && !other.equals(session)) {
+            others.put(other, number);
+          }
+        });
+    return others;
+  }
+
   /** Whether everything that the session holds open is known. */
   public synchronized boolean isReported(SessionId session) {
     return !unreported.contains(session);

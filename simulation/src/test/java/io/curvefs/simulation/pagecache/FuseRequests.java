@@ -1,6 +1,7 @@
 package io.curvefs.simulation.pagecache;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.pagecache.OpenReply;
 import io.curvefs.client.pagecache.PageCacheContract.Flags;
 import io.curvefs.client.vfs.FileRequests;
@@ -12,6 +13,7 @@ import io.curvefs.proto.SetAttributes;
 import io.curvefs.simulation.SplitChecker;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Map;
@@ -23,11 +25,15 @@ import java.util.function.Supplier;
  */
 final class FuseRequests {
   private static final long LOCK_OWNER = 1;
+  private static final Duration ATTRIBUTE_TIMEOUT = Duration.ofSeconds(1);
 
   private final SimulatedKernel kernel;
   private final Supplier<Vfs> vfs;
   private final Map<String, Long> answered = new HashMap<>();
   private long lastId;
+  private Duration attributeTimeout = ATTRIBUTE_TIMEOUT;
+
+  private record AttributeReply(long length, Duration timeout) {}
 
   record Opened(long handle, OpenReply reply) {}
 
@@ -79,23 +85,45 @@ final class FuseRequests {
     };
   }
 
+  /** Returns the length in the reply. */
+  private long sendForAttributes(String opcode, InodeId inode, Handler<Attributes> handler)
+      throws IOException {
+    AttributeReply reply =
+        send(
+            opcode,
+            inode,
+            mount -> {
+              Attributes file = handler.serve(mount);
+              return new AttributeReply(
+                  file.length(), mount.attributeTimeout(file, ATTRIBUTE_TIMEOUT));
+            });
+    attributeTimeout = reply.timeout;
+    return reply.length;
+  }
+
+  /** Returns the timeout of the attributes that the calling thread has just received. */
+  Duration attributeTimeout() {
+    return attributeTimeout;
+  }
+
   /** Also stands for a lookup. Returns the length. */
   long getattr(InodeId inode) throws IOException {
-    return send("GETATTR", inode, mount -> mount.requests().getattr(inode).length());
+    return sendForAttributes("GETATTR", inode, mount -> mount.requests().getattr(inode));
   }
 
   long getattrForRead(InodeId inode, long handle) throws IOException {
-    return send("GETATTR", inode, mount -> mount.requests().getattrForRead(inode, handle).length());
+    return sendForAttributes(
+        "GETATTR", inode, mount -> mount.requests().getattrForRead(inode, handle));
   }
 
   long truncate(InodeId inode, long length) throws IOException {
     SetAttributes.Builder set =
         SetAttributes.newBuilder().setInode(inode.value()).setLength(length);
-    return send("SETATTR", inode, mount -> mount.requests().setattr(set).length());
+    return sendForAttributes("SETATTR", inode, mount -> mount.requests().setattr(set));
   }
 
   long resetLength(InodeId inode) throws IOException {
-    return send("SETATTR", inode, mount -> mount.requests().resetLength(inode).length());
+    return sendForAttributes("SETATTR", inode, mount -> mount.requests().resetLength(inode));
   }
 
   Opened open(InodeId inode, Flags flags, int thread) throws IOException {

@@ -3,7 +3,6 @@ package io.curvefs.simulation.pagecache;
 import io.curvefs.id.InodeId;
 import io.curvefs.simulation.SplitChecker;
 import java.io.IOException;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashSet;
@@ -24,7 +23,6 @@ final class KernelInode {
   static final int PAGE = 4096;
 
   private static final int READ_AHEAD_PAGES = 32;
-  private static final Duration ATTRIBUTE_TIMEOUT = Duration.ofSeconds(1);
 
   final InodeId id;
 
@@ -102,7 +100,7 @@ final class KernelInode {
 
   private void setAttributes(long newLength) {
     attributeVersion = kernel.nextAttributeVersion();
-    attributesExpireAt = kernel.process.nanoTime() + ATTRIBUTE_TIMEOUT.toNanos();
+    attributesExpireAt = kernel.process.nanoTime() + kernel.requests().attributeTimeout().toNanos();
     isLengthValid = true;
     if (length != newLength) {
       length = newLength;

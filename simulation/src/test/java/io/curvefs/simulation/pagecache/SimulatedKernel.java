@@ -150,13 +150,13 @@ public final class SimulatedKernel implements Kernel {
   }
 
   @Override
-  public void dropPages(InodeId file, long from) {
+  public void dropPages(InodeId file, long from, long to) {
     KernelInode inode = inodes.get(file);
     if (inode != null) {
       preempt();
-      simulation.trace(() -> "KERNEL drops the pages of " + file + " from " + from);
+      simulation.trace(() -> "KERNEL drops the pages of " + file + " from " + from + " to " + to);
       inode.invalidateAttributes();
-      inode.dropPages(from, Long.MAX_VALUE);
+      inode.dropPages(from, to - 1);
     }
   }
 
@@ -201,7 +201,7 @@ public final class SimulatedKernel implements Kernel {
       fetchAttributes(file, () -> requests.getattr(file));
     } catch (IOException e) {
       SplitChecker.requireNoWrongGroup(e);
-      dropPages(file, 0);
+      dropPages(file, 0, Long.MAX_VALUE);
       return;
     }
     KernelInode inode = inodes.get(file);

@@ -81,6 +81,11 @@ public final class MetadataCachePolicy {
     return mode == Mode.CACHED_OPENS || mode == Mode.STATIC_DATASET;
   }
 
+  /** Whether open files follow other mounts' writes. The notices arrive with the lease polls. */
+  public boolean watchesOpenFiles() {
+    return usesLeases && !cachesUnleasedOpens();
+  }
+
   /** Whether any open can be served from the cache. */
   public boolean cachesOpens() {
     return usesLeases || cachesUnleasedOpens();

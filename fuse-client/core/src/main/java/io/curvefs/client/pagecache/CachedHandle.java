@@ -42,6 +42,10 @@ public final class CachedHandle {
     return file;
   }
 
+  public long openedVersion() {
+    return openedVersion;
+  }
+
   public boolean isAt(Attributes now) {
     return now.dataVersion() == openedVersion;
   }

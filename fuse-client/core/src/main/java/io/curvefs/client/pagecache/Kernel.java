@@ -32,11 +32,11 @@ public interface Kernel {
   default void invalidateEntry(long parentNode, ByteString name) {}
 
   /**
-   * Invalidates a file's attributes, and drops its pages, starting with the page that contains the
-   * given offset. The call waits for the lock of each page, and writes back the dirty pages one at
-   * a time.
+   * Invalidates a file's attributes, and drops the pages that overlap a range, which may end at
+   * {@link Long#MAX_VALUE}. The call waits for the lock of each page, and writes back the dirty
+   * pages one at a time.
    */
-  default void dropPages(InodeId inode, long from) {}
+  default void dropPages(InodeId inode, long from, long to) {}
 
   /**
    * Raises the kernel's length of a file to the given value; a greater length stays unchanged. The

@@ -46,7 +46,11 @@ sealed interface KernelAction {
   }
 
   /** See {@link Kernel#dropPages}. */
-  record DropPages(long from) implements KernelAction {}
+  record DropPages(long from, long to) implements KernelAction {
+    DropPages(long from) {
+      this(from, Long.MAX_VALUE);
+    }
+  }
 
   /** See {@link Kernel#raiseLength}. */
   record RaiseLength(long length) implements KernelAction {}

@@ -39,7 +39,7 @@ final class KernelActionExecutor {
     this.kernel = kernel;
     this.scheduler = scheduler;
     this.openFiles = openFiles;
-    this.drops = new InvalidationQueue(scheduler, inode -> dropPages(inode, 0));
+    this.drops = new InvalidationQueue(scheduler, this::dropPages);
   }
 
   /**
@@ -90,7 +90,7 @@ final class KernelActionExecutor {
       } else if (action instanceof RaiseLength raise) {
         kernel.raiseLength(file.inode, raise.length());
       } else if (action instanceof DropPages drop) {
-        dropPages(file.inode, drop.from());
+        invalidating(file.inode, () -> kernel.dropPages(file.inode, drop.from(), drop.to()));
       } else if (action instanceof Idle idle) {
         kernel.runIdle(() -> performAll(idle.actions()));
       } else if (action instanceof Then then) {
@@ -166,9 +166,9 @@ final class KernelActionExecutor {
     return hasEnded.get();
   }
 
-  /** Writes back and drops a file's pages from an offset on. Blocks. */
-  void dropPages(InodeId inode, long from) {
-    invalidating(inode, () -> kernel.dropPages(inode, from));
+  /** Writes back and drops a file's pages. Blocks. */
+  void dropPages(InodeId inode) {
+    invalidating(inode, () -> kernel.dropPages(inode, 0, Long.MAX_VALUE));
   }
 
   /** See {@link Kernel#syncPages}. */

@@ -20,6 +20,7 @@ import io.curvefs.client.pagecache.KernelAction.Idle;
 import io.curvefs.client.pagecache.KernelAction.RaiseLength;
 import io.curvefs.client.pagecache.KernelAction.Then;
 import io.curvefs.client.pagecache.KernelAction.TryRaiseLength;
+import io.curvefs.proto.FileSpan;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.BooleanSupplier;
@@ -410,6 +411,30 @@ final class KernelFileState {
   /** A lock was granted at this version, and the older pages have been dropped. */
   List<KernelAction> onDroppedForLock(Attributes now) {
     return raise(now, true, true);
+  }
+
+  /**
+   * Another host has changed these ranges, or the file is only checked for growth. A greater length
+   * of the kernel is lowered first, so that it discards the dirty pages beyond the new end instead
+   * of writing them back. A reset that is already running may have fetched an older length.
+   */
+  List<KernelAction> onRemoteChange(Attributes now, List<FileSpan> changed, boolean mayBeShorter) {
+    if (changed.isEmpty() && length != UNKNOWN && !exposesPadding(now)) {
+      return NOTHING;
+    }
+    List<KernelAction> actions = new ArrayList<>();
+    if (mayBeShorter && now.length() < greatestLength) {
+      actions.addAll(List.of(AWAIT_RESET, START_RESET, AWAIT_RESET));
+    }
+    changed.forEach(span -> actions.add(new DropPages(span.getBegin(), span.getEnd())));
+    actions.add(new Then(() -> dropPadding(now)));
+    return concat(actions, raise(now, true, true));
+  }
+
+  /** Drops the pages whose padding this length would expose. */
+  private List<KernelAction> dropPadding(Attributes now) {
+    long padded = Math.min(Math.min(length, writingAt), appendedEnd == 0 ? UNKNOWN : appendedEnd);
+    return padded < now.length() ? List.of(new DropPages(padded)) : NOTHING;
   }
 
   // ---- truncations ----

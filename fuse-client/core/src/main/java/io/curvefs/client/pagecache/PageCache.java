@@ -8,7 +8,9 @@ import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileSpan;
 import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.slice.FileSpans;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -28,14 +30,14 @@ import org.jspecify.annotations.Nullable;
  *
  * <pre>
  * pages   none ── first use of a handle ─► current ── another host's change ─► stale
- *         stale ── open ─► none;  stale ── lock, or any reply with no_open ─► current
+ *         stale ── open ─► none;  stale ── notice, lock, or any reply with no_open ─► current
  * length  current ── reply after another host's change ─► unconfirmed ── open, lock ─► current
  *         any ── lost writes ─► too long ── truncate, append, open without a writer ─► current
  * </pre>
  *
- * <p>A read can therefore be stale only if another host has changed the file since the reader's
- * open or lock, or if {@code open_cache} or {@code no_open} served that open. This class maintains
- * six invariants:
+ * <p>A read can therefore be stale only if another host has changed the file since the last open,
+ * lock or {@linkplain #follow notice}, or if {@code open_cache} or {@code no_open} served that
+ * open. This class maintains six invariants:
  *
  * <ol>
  *   <li>After an open or a lock, the kernel has no older pages and no shorter length. See {@link
@@ -281,9 +283,30 @@ public final class PageCache implements FileDataListener {
     versions.restore(now.id(), new CachedVersions(now.dataVersion(), now.dataVersion()));
   }
 
+  /** Brings the kernel's caches of an open file past another host's change. Blocks. */
+  public void follow(Attributes now, List<FileSpan> changed, boolean mayBeShorter) {
+    ifOpen(
+        now.id(),
+        file -> executor.run(file, state -> state.onRemoteChange(now, changed, mayBeShorter)));
+  }
+
+  /** Like {@link #follow}, for changes that are not known. Does nothing if there were none. */
+  public void catchUp(Attributes now) {
+    if (!versions.isCurrent(now)) {
+      follow(now, List.of(FileSpans.ALL), true);
+      versions.restore(now.id(), new CachedVersions(now.dataVersion(), now.dataVersion()));
+    }
+  }
+
+  /** Like {@link #dropPages}, but waits only briefly, as a request that holds a lock must. */
+  public void dropPagesBriefly(InodeId inode) {
+    executor.drops.add(inode, true);
+    executor.awaitDrops(inode);
+  }
+
   /** Writes back and drops a file's pages. Blocks. */
   public void dropPages(InodeId inode) {
-    executor.dropPages(inode, 0);
+    executor.dropPages(inode);
   }
 
   /**
@@ -316,6 +339,20 @@ public final class PageCache implements FileDataListener {
     Optional.ofNullable(find(inode))
         .map(CachedFile::served)
         .ifPresent(pages -> pages.forget(begin, end));
+  }
+
+  /**
+   * Records another host's overwrite, after which only the changed bytes of mapped pages are
+   * written. Returns whether whole pages were written until now.
+   */
+  public boolean markShared(InodeId inode) {
+    CachedFile file = files.get(inode);
+    ServedPages.ServedFile pages = file == null ? null : file.served();
+    boolean hasWholePages = pages != null && pages.isWritten() && !pages.isShared();
+    if (pages != null) {
+      pages.markShared();
+    }
+    return hasWholePages;
   }
 
   /** Whether the kernel may have dirty pages of a file, which only a mapping causes. */

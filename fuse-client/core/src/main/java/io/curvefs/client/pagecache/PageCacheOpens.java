@@ -50,7 +50,7 @@ public final class PageCacheOpens {
     // would not see when the kernel's own invalidation ends; see MappedWriteCommitter.
     boolean dropsPages = !hasPages && file.served() != null && file.mappedWrites().isFlushing();
     if (dropsPages) {
-      kernel.runIdle(() -> executor.dropPages(now.id(), 0));
+      kernel.runIdle(() -> executor.dropPages(now.id()));
     }
     executor.run(file, state -> state.onOpen(now, found));
     return new CacheValidity(hasLength, hasPages || dropsPages);

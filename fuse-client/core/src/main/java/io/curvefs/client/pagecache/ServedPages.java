@@ -223,6 +223,10 @@ public final class ServedPages {
       }
     }
 
+    boolean isWritten() {
+      return isWritten;
+    }
+
     @Override
     public boolean isShared() {
       return isShared;

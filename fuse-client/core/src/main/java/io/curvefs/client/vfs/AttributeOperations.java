@@ -53,7 +53,12 @@ public final class AttributeOperations {
     FileIo open = files.find(inode);
     return open == null
         ? record(show.apply(fetch(inode)))
-        : open.withUncommitted(() -> record(show.apply(staleReads.attributesOfOpenFile(inode))));
+        : open.withUncommitted(() -> record(show.apply(fetchOpen(inode))));
+  }
+
+  private Attributes fetchOpen(InodeId inode) throws ErrorCodeException {
+    Attributes current = files.remoteChanges.attributesIfNeeded(inode);
+    return current != null ? current : staleReads.attributesOfOpenFile(inode);
   }
 
   /**

@@ -156,8 +156,12 @@ public final class FileRequests {
   }
 
   public Attributes setattr(SetAttributes.Builder set) throws IOException {
+    InodeId inode = new InodeId(set.getInode());
     vfs.attributes().set(set);
-    Attributes after = vfs.attributes().get(new InodeId(set.getInode()));
+    if (set.hasLength()) {
+      files.remoteChanges.awaitReadersOfTruncation(inode);
+    }
+    Attributes after = vfs.attributes().get(inode);
     if (set.hasLength()) {
       cache.beforeTruncateReply(after);
     } else {
@@ -184,14 +188,19 @@ public final class FileRequests {
     if ((flags & ACCESS_MODE) == READ_WRITE) {
       vfs.handles().allowMapping(opened.handle());
     }
-    return cache
-        .opens()
-        .finish(
-            open.cached,
-            open.data,
-            new CacheValidity(!opened.lengthChanged(), opened.keepPages()),
-            (flags & ACCESS_MODE) == WRITE_ONLY ? null : () -> vfs.reads().lastKnown(open),
-            appendsAtCommit(flags) && (flags & DIRECT) == 0);
+    OpenReply reply =
+        cache
+            .opens()
+            .finish(
+                open.cached,
+                open.data,
+                new CacheValidity(!opened.lengthChanged(), opened.keepPages()),
+                (flags & ACCESS_MODE) == WRITE_ONLY ? null : () -> vfs.reads().lastKnown(open),
+                appendsAtCommit(flags) && (flags & DIRECT) == 0);
+    if ((flags & ACCESS_MODE) != WRITE_ONLY) {
+      files.remoteChanges.onReaderOpened(open, reply.keepPages());
+    }
+    return reply;
   }
 
   private boolean appendsAtCommit(int flags) {
@@ -209,6 +218,7 @@ public final class FileRequests {
   }
 
   private void beforeRead(Io read, int bytes) throws IOException {
+    files.remoteChanges.beforeRead(read.inode, read.offset, read.offset + bytes);
     if (read.usesPageCache) {
       FileHandle open = files.use(read.handle);
       cache
@@ -231,6 +241,7 @@ public final class FileRequests {
       beforeRead(read, dst.remaining());
       vfs.reads().readPages(read.handle, read.offset, dst);
     } else {
+      beforeRead(read, dst.remaining());
       vfs.reads().read(read.handle, read.offset, dst);
     }
     if (read.usesPageCache) {
@@ -245,6 +256,8 @@ public final class FileRequests {
     KernelWrite request =
         new KernelWrite(handle, write.id, write.offset, src.remaining(), write.appends(), store);
     if (write.usesPageCache) {
+      files.remoteChanges.beforeBufferedWrite(
+          write.inode, write.offset, write.offset + src.remaining());
       return cache.io().writeBuffered(request, vfs.state().currentRequest().isResent()).bytes();
     }
     // fcntl(2) may have set O_DIRECT on a handle that bypasses the page cache anyway.

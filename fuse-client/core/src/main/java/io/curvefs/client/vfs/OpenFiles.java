@@ -34,6 +34,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class OpenFiles {
   final PageCache pageCache;
+  final RemoteChanges remoteChanges;
   private final NamespaceClient namespace;
   private final MetaClient meta;
   private final FileIoProvider data;
@@ -86,6 +87,7 @@ final class OpenFiles {
     this.readAheadBytesMax = readAheadBytesMax;
     this.state = meta.state();
     this.handles = new HandleTable<>(state);
+    this.remoteChanges = new RemoteChanges(namespace, meta, this);
     FileHandleRecord.inherit(state).forEach(this::inherit);
   }
 
@@ -100,6 +102,9 @@ final class OpenFiles {
     // The journal's recovery may already have dropped data.
     if (shared.data.failures() > 0 || mayHaveUsedMissingJournal(saved, shared.data)) {
       saved.markLostData();
+    }
+    if (saved.hasWritten()) {
+      meta.sentNotices().assume(saved.inode());
     }
     if (saved.bypassesJournal()) {
       shared.data.setBypassesJournal(true);

@@ -17,8 +17,9 @@ import io.curvefs.proto.JournalMark;
 import io.curvefs.proto.PendingWrite;
 import java.io.IOException;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
-import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
@@ -44,7 +45,10 @@ public final class PendingDataGate implements StaleReadGuard.PendingUploads {
   private final MetaClient meta;
   private final @Nullable PendingManifests manifests;
   private final PendingDataLog log;
-  private final AtomicInteger waiting = new AtomicInteger();
+
+  /** The number of operations that wait, by file. */
+  private final Map<InodeId, Integer> waiting = new ConcurrentHashMap<>();
+
   private final Cache<InodeId, Required> required =
       Caffeine.newBuilder().maximumSize(FILES_MAX).executor(Runnable::run).build();
 
@@ -126,7 +130,11 @@ public final class PendingDataGate implements StaleReadGuard.PendingUploads {
 
   /** Returns the number of operations that are waiting. */
   public int waiting() {
-    return waiting.get();
+    return waiting.values().stream().mapToInt(Integer::intValue).sum();
+  }
+
+  boolean isAwaited(InodeId inode) {
+    return waiting.containsKey(inode);
   }
 
   PendingDataLog log() {
@@ -312,7 +320,7 @@ public final class PendingDataGate implements StaleReadGuard.PendingUploads {
       boolean followsRewrites,
       @Nullable ContentReader reader)
       throws ErrorCodeException {
-    waiting.incrementAndGet();
+    waiting.merge(inode, 1, Integer::sum);
     try {
       requests.runIdle(
           cancellation -> {
@@ -333,7 +341,7 @@ public final class PendingDataGate implements StaleReadGuard.PendingUploads {
             }
           });
     } finally {
-      waiting.decrementAndGet();
+      waiting.computeIfPresent(inode, (same, count) -> count == 1 ? null : count - 1);
     }
   }
 }

@@ -2,6 +2,7 @@ package io.curvefs.client.vfs;
 
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
@@ -15,6 +16,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.WritebackMode;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
+import java.time.Duration;
 
 /**
  * Wires together the classes that implement POSIX operations on inode numbers and handles, and
@@ -152,6 +154,7 @@ public final class Vfs {
    */
   public void resume() {
     staleReads.start();
+    files.remoteChanges.start();
     meta.addLeaseListener(attributePolicy::onLeaseEnded);
     if (pageCache.kernel().queuesMappedPages()) {
       meta.mappedFiles().start(handles::flushRecalled, pageCache.mappableFiles());
@@ -196,6 +199,13 @@ public final class Vfs {
 
   public AttributeCachePolicy attributePolicy() {
     return attributePolicy;
+  }
+
+  /** Returns how long the kernel may cache attributes; see {@link AttributeCachePolicy#timeout}. */
+  public Duration attributeTimeout(Attributes inode, Duration ordinary) {
+    return inode.isRegular() && files.remoteChanges.needsRequests(inode.id())
+        ? Duration.ZERO
+        : attributePolicy.timeout(inode, ordinary);
   }
 
   public AttributeOperations attributes() {

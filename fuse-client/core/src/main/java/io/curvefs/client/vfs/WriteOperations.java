@@ -223,10 +223,16 @@ public final class WriteOperations {
       open.data.drain();
     }
     pending.requireNotLost(open.data.inode(), open.isWritable());
+    files.remoteChanges.awaitReaders(open.data.inode());
+    files.remoteChanges.afterSync(open.data.inode());
   }
 
   /** Performs the flush that close(2) waits for. */
   public void flushOnClose(long handle) throws IOException {
-    files.use(handle).flushOnClose();
+    FileHandle open = files.use(handle);
+    open.flushOnClose();
+    if (!open.isReadOnly()) {
+      files.remoteChanges.awaitReaders(open.data.inode());
+    }
   }
 }

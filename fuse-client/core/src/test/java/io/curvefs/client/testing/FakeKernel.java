@@ -32,7 +32,7 @@ public final class FakeKernel implements Kernel {
   }
 
   @Override
-  public void dropPages(InodeId inode, long from) {
+  public void dropPages(InodeId inode, long from, long to) {
     onDropPages.accept(inode, from);
   }
 

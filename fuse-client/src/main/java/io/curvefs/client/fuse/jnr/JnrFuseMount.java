@@ -102,8 +102,7 @@ public final class JnrFuseMount {
                     ? options.attributeTimeout()
                     : vfs.snapshots()
                         .attributeTimeout(
-                            inode,
-                            vfs.attributePolicy().timeout(inode, options.attributeTimeout())),
+                            inode, vfs.attributeTimeout(inode, options.attributeTimeout())),
             seconds(options.negativeTimeout()),
             metrics,
             options.idmap() && IdmapCaller.seesCallers(state, connection.isInherited()),

@@ -132,14 +132,14 @@ public final class KernelNotifier implements Kernel {
   }
 
   @Override
-  public void dropPages(InodeId inode, long from) {
-    List<PageRead> reads = pageReads(inode, from, Long.MAX_VALUE);
+  public void dropPages(InodeId inode, long from, long to) {
+    List<PageRead> reads = pageReads(inode, from, to);
     if (!reads.isEmpty()) { // what precedes them must not wait
       long bytes = reads.stream().mapToLong(PageRead::offset).min().orElseThrow() - from;
       writeIsolated(inodeMessage(inode.value(), bytes > 0 ? from : -1).putLong(bytes));
       reads.forEach(read -> read.answered().join());
     }
-    writeIsolated(inodeMessage(inode.value(), from));
+    writeIsolated(inodeMessage(inode.value(), from).putLong(to == Long.MAX_VALUE ? 0 : to - from));
   }
 
   private List<PageRead> pageReads(InodeId inode, long from, long to) {
@@ -159,7 +159,7 @@ public final class KernelNotifier implements Kernel {
           "inode {}: cannot open it through the mount point to wait for its mapped pages, so a"
               + " reader may miss the last writes; call msync before munmap",
           inode);
-      dropPages(inode, 0);
+      dropPages(inode, 0, Long.MAX_VALUE);
     }
   }
 

@@ -12,6 +12,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.MarkPending;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.FileSpans;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -237,6 +238,13 @@ public final class JournaledWrites {
           .setLength(pending.endUpTo(last.sequence()))
           .setAppended(pending.hasOnlyAppends());
       mark.getWriteBuilder().setEndsLine(overlay.endsLine() && mark.getWrite().getAppended());
+      FileSpans written = new FileSpans();
+      for (PendingBlock block : pending.journaledPrefix()) {
+        if (!marks.cover(block) && !mark.getWrite().getAppended()) {
+          block.extents().forEach(extent -> written.add(FileSpans.of(block.chunk(), extent)));
+        }
+      }
+      mark.addAllWritten(written.toList());
       for (PendingBlock block : pending.journaledPrefix()) {
         if (!marks.cover(block)) {
           boolean hasExpired = file.hasExpired(block);

@@ -416,8 +416,8 @@ public final class NamespaceClient implements FileAttributeCache {
   }
 
   /**
-   * Returns the last cached attributes regardless of age, and fetches them if there are none. Under
-   * close-to-open consistency, an open file keeps the length that it had at its last open.
+   * Returns the last cached attributes regardless of age, and fetches them if there are none. Those
+   * of an open file are updated by its opens, and by the notices of other mounts' changes.
    */
   public Attributes lastKnown(InodeId inode) throws ErrorCodeException {
     Attributes last = lastCached(inode);

@@ -2,6 +2,7 @@ package io.curvefs.client.meta.session;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.MetadataCachePolicy;
 import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.client.state.MountState;
@@ -36,6 +37,7 @@ import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -82,6 +84,8 @@ public final class MetaClient implements AutoCloseable {
   private final MutationSender mutations;
   private final OpenFileClient opens;
   private final MappedFileClient mappedFiles;
+  private final WatchClient watches;
+  private final SentNotices sentNotices = new SentNotices(this);
   private final PendingWriteClient pendingWrites;
   private final InheritedMutations inheritedMutations;
   private final InheritedLocks inheritedLocks = new InheritedLocks();
@@ -129,8 +133,10 @@ public final class MetaClient implements AutoCloseable {
             scheduler::bootNanos,
             Math.max(options.knownFiles() / 2, MetaOptions.KNOWN_FILES),
             state.origin() != MountState.Origin.MOUNT);
+    boolean isWatcher = new MetadataCachePolicy(options).watchesOpenFiles();
     this.reporter =
-        new OpenFileReporter(leaders, routes, openFiles, requests, leases, kernelNames, state);
+        new OpenFileReporter(
+            leaders, routes, openFiles, requests, leases, kernelNames, isWatcher, state);
     this.sessionRpc =
         new SessionRpcClient(
             leaders,
@@ -152,10 +158,11 @@ public final class MetaClient implements AutoCloseable {
             state);
     SplitFollower follower =
         new SplitFollower(leaders, routes, sessions::refreshRoutingAsync, this::use);
+    this.watches = new WatchClient(this, routes, openFiles, reporter, sessions);
     this.leaseRenewer =
         options.leases()
             ? new MetadataLeaseRenewer(
-                leases, leaders, routes, follower, reporter, openFiles, sessions, timer)
+                leases, leaders, routes, follower, reporter, openFiles, sessions, watches, timer)
             : null;
     this.operationTimeout = options.operationMax();
     this.inheritedMutations = new InheritedMutations(state, sessions, routes, openFiles);
@@ -173,6 +180,7 @@ public final class MetaClient implements AutoCloseable {
             operationTimeout,
             state,
             inheritedMutations,
+            sentNotices,
             description.getHost());
     this.reads =
         new MetadataReader(
@@ -556,6 +564,19 @@ public final class MetaClient implements AutoCloseable {
     return mappedFiles;
   }
 
+  public WatchClient watches() {
+    return watches;
+  }
+
+  public SentNotices sentNotices() {
+    return sentNotices;
+  }
+
+  /** See {@link MetadataLeaseRenewer#use}. Requires leases. */
+  CompletableFuture<Boolean> firstLeaseAttempt(RaftGroupId group) {
+    return Objects.requireNonNull(leaseRenewer).use(group);
+  }
+
   public PendingWriteClient pendingWrites() {
     return pendingWrites;
   }
@@ -621,6 +642,7 @@ public final class MetaClient implements AutoCloseable {
     }
     reclaimer.close();
     mappedFiles.close();
+    watches.close();
     delegationReturns.shutdownNow();
     sessions.close();
     timer.shutdownNow();

@@ -69,6 +69,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
   private final OpenFileReporter reporter;
   private final OpenFileTracker files;
   private final SessionKeeper sessions;
+  private final WatchClient watches;
   private final ScheduledExecutorService timer;
 
   /** The groups in use, each with the result of {@link #use}. */
@@ -90,6 +91,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
       OpenFileReporter reporter,
       OpenFileTracker files,
       SessionKeeper sessions,
+      WatchClient watches,
       ScheduledExecutorService timer) {
     this.leases = leases;
     this.scheduler = leaders.scheduler();
@@ -99,6 +101,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
     this.reporter = reporter;
     this.files = files;
     this.sessions = sessions;
+    this.watches = watches;
     this.timer = timer;
   }
 
@@ -186,13 +189,14 @@ final class MetadataLeaseRenewer implements AutoCloseable {
                       .getRecalledList()
                       .forEach(inode -> leases.announceChange(new InodeId(inode)));
                 }
+                long end =
+                    MetadataReadLeaseTracker.expiry(
+                        sentAt, Duration.ofMillis(reply.getLeaseMillis()));
+                // The leader stops sending recalls to this mount as soon as its session expires.
+                long latest = Math.min(end, session.leaseEnd());
+                watches.onResponse(group, reply, latest);
                 if (reply.getLeaseMillis() > 0) {
                   awaitingLease.remove(group);
-                  long end =
-                      MetadataReadLeaseTracker.expiry(
-                          sentAt, Duration.ofMillis(reply.getLeaseMillis()));
-                  // The leader stops sending recalls to this mount as soon as its session expires.
-                  long latest = Math.min(end, session.leaseEnd());
                   leases.accept(session.id, group, reply.getLease(), latest);
                 }
                 onResponse(group, session, reply, scheduler.bootNanos() - sentAt);
@@ -217,7 +221,8 @@ final class MetadataLeaseRenewer implements AutoCloseable {
       pollLater(group, reply, NO_LEASE_PAUSE_MILLIS);
     } else if (reply.getRecalledCount() > 0) {
       acknowledgeRecall(group, session, reply);
-    } else if (nanos < TimeUnit.MILLISECONDS.toNanos(PAUSE_MILLIS)) {
+    } else if (reply.getNoticesCount() == 0
+        && nanos < TimeUnit.MILLISECONDS.toNanos(PAUSE_MILLIS)) {
       pollLater(group, reply, PAUSE_MILLIS);
     } else {
       poll(group, reply);

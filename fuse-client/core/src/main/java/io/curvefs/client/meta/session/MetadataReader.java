@@ -364,6 +364,15 @@ public final class MetadataReader {
         .getUploadRequestsList();
   }
 
+  /** See {@code GetInodes.awaited_notice}. Returns 0 when the wait is over. */
+  long awaitNotices(InodeId inode, long notice, int session) throws ErrorCodeException {
+    GetInodes.Builder get = GetInodes.newBuilder().addIds(inode.value()).setAwaitedNotice(notice);
+    return routes
+        .retryAfterSplit(
+            () -> read(routes.groupOf(inode), ReadRequest.newBuilder().setGetInodes(get), session))
+        .getAwaitedNotice();
+  }
+
   public List<FileLock> locksOf(InodeId file) throws ErrorCodeException {
     GetLocks.Builder get = GetLocks.newBuilder().setInode(file.value());
     return read(file, ReadRequest.newBuilder().setGetLocks(get)).getLocksList();

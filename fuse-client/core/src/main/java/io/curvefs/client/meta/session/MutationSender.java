@@ -59,6 +59,7 @@ public final class MutationSender {
   private final MountState state;
   private final String host;
   private final InheritedMutations inherited;
+  private final SentNotices notices;
   private final BlockReservationRetryQueue inDoubt = new BlockReservationRetryQueue();
 
   /** Files that applications on this mount have locked exclusively. */
@@ -81,7 +82,9 @@ public final class MutationSender {
       Duration operationTimeout,
       MountState state,
       InheritedMutations inherited,
+      SentNotices notices,
       String host) {
+    this.notices = notices;
     this.host = host;
     this.state = state;
     this.inherited = inherited;
@@ -227,6 +230,7 @@ public final class MutationSender {
     RetryingMutation mutation = new RetryingMutation(where, request, locked.get(where), null);
     MutateReply earlier = inherited.replyTo(where, request.getKindCase());
     if (earlier != null) {
+      notices.record(request, null);
       return MutationResult.complete(leases, earlier, leases.beginMutation(routes.groupOf(where)));
     }
     mutation.isNoted = true;
@@ -284,7 +288,16 @@ public final class MutationSender {
     }
 
     MutationResult run() throws ErrorCodeException {
-      return inSession(deadline, this::attempt);
+      try {
+        MutationResult result = inSession(deadline, this::attempt);
+        notices.record(request, result.reply());
+        return result;
+      } catch (ErrorCodeException e) {
+        if (e.isInDoubt() || request.getCommit().getRepeated()) {
+          notices.record(request, null);
+        }
+        throw e;
+      }
     }
 
     private MutationResult attempt(SessionKeeper.ClientSession session) throws ErrorCodeException {

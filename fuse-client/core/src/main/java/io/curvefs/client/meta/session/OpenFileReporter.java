@@ -11,6 +11,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.KeepOpenReply;
 import io.curvefs.proto.KeepOpenRequest;
+import io.curvefs.proto.NoticeAcknowledgement;
 import io.curvefs.proto.OpenInode;
 import io.curvefs.proto.Target;
 import io.curvefs.runtime.rpc.Deadline;
@@ -58,6 +59,7 @@ final class OpenFileReporter {
   private final Set<RaftGroupId> groups = ConcurrentHashMap.newKeySet();
 
   private final MountState state;
+  private final boolean watches;
 
   /** The records of {@link #groups} and of the groups that earlier workers have used. */
   private final Map<RaftGroupId, StateRecord> savedGroups = new ConcurrentHashMap<>();
@@ -79,7 +81,9 @@ final class OpenFileReporter {
       MetaRequestMetrics requests,
       MetadataReadLeaseTracker leases,
       KernelNameTracker kernelNames,
+      boolean watches,
       MountState state) {
+    this.watches = watches;
     this.state = state;
     for (StateRecord group : state.inherited(RecordKind.USED_GROUP)) {
       savedGroups.put(new RaftGroupId((int) group.get(0)), group);
@@ -92,6 +96,11 @@ final class OpenFileReporter {
     this.requests = requests;
     this.leases = leases;
     this.kernelNames = kernelNames;
+  }
+
+  /** Whether this mount gets notices of other mounts' changes to its open files. */
+  boolean watches() {
+    return watches;
   }
 
   void markUsed(RaftGroupId group) {
@@ -264,7 +273,9 @@ final class OpenFileReporter {
   KeepOpenRequest.Builder acknowledgement(
       SessionKeeper.ClientSession session, RaftGroupId group, KeepOpenReply recall) {
     KeepOpenRequest.Builder request =
-        request(session, group).setAcknowledgedRecall(recall.getRecallNumber());
+        request(session, group)
+            .setAcknowledgedRecall(recall.getRecallNumber())
+            .setReceivedNotices(recall.getNoticeNumber());
     for (long inode : recall.getRecalledList()) {
       int millis = kernelNames.millisLeft(new InodeId(inode));
       if (millis > 0) {
@@ -274,6 +285,14 @@ final class OpenFileReporter {
       }
     }
     return request;
+  }
+
+  CompletableFuture<KeepOpenReply> acknowledge(
+      SessionKeeper.ClientSession session,
+      RaftGroupId group,
+      List<NoticeAcknowledgement> notices,
+      Deadline deadline) {
+    return send(group, request(session, group).addAllAcknowledgedNotices(notices), deadline);
   }
 
   /** Tells the tracker of pinned names what a response says about other hosts' changes. */
@@ -307,6 +326,7 @@ final class OpenFileReporter {
     return request(session, group)
         .addAllOpened(byGroup(whole.opened()).getOrDefault(group, List.of()))
         .setFullList(true)
+        .setWatches(watches)
         .setPreviousSession(session.previous)
         .setUpTo(whole.upTo());
   }

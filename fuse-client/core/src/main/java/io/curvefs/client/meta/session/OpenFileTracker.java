@@ -5,6 +5,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.NoticeAcknowledgement;
 import io.curvefs.proto.OpenInode;
 import io.curvefs.runtime.concurrent.Stripes;
 import io.curvefs.runtime.rpc.Deadline;
@@ -15,6 +16,7 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
@@ -42,6 +44,7 @@ final class OpenFileTracker {
   private static final class OpenState {
     int handles;
     long lastNumber;
+    final FileWatch watch = new FileWatch();
 
     /** Whether a metaserver may know of the open, so that the close must be reported. */
     boolean mayBeReported;
@@ -102,6 +105,13 @@ final class OpenFileTracker {
   @GuardedBy("this")
   private long lastInFullReport;
 
+  /**
+   * The files with a notice that may have overtaken the response to an open, each with the last
+   * open number at that time.
+   */
+  @GuardedBy("this")
+  private final Map<InodeId, Long> overtaken = new HashMap<>();
+
   /** Creates the tracker, with one open for each inherited handle and each inherited hold. */
   OpenFileTracker(MountState state) {
     lastNumber = new AtomicLong(state.generation() << GENERATION_SHIFT);
@@ -116,7 +126,49 @@ final class OpenFileTracker {
     synchronized (stripe) {
       opened(inode, lastNumber.incrementAndGet());
       stripe.unreported.add(inode);
+      Objects.requireNonNull(watchOf(inode)).addReader(0, true); // the records do not tell
     }
+  }
+
+  @Nullable FileWatch watchOf(InodeId inode) {
+    OpenStripe stripe = stripes.of(inode);
+    synchronized (stripe) {
+      OpenState state = stripe.open.get(inode);
+      return state == null ? null : state.watch;
+    }
+  }
+
+  /** Like {@link #watchOf}. The opens in flight may miss the notice. */
+  synchronized @Nullable FileWatch watchForNotice(InodeId inode) {
+    if (!inFlightOpens.isEmpty()) {
+      overtaken.put(inode, lastNumber.get());
+    }
+    return watchOf(inode);
+  }
+
+  /** Makes a file count as opened again and unreported, which undoes the narrowing of its watch. */
+  void renumber(InodeId inode) {
+    OpenStripe stripe = stripes.of(inode);
+    synchronized (stripe) {
+      OpenState state = stripe.open.get(inode);
+      if (state != null) {
+        state.lastNumber = lastNumber.incrementAndGet();
+        stripe.unreported.add(inode);
+      }
+    }
+  }
+
+  NoticeAcknowledgement acknowledgement(InodeId inode, long noticeNumber) {
+    NoticeAcknowledgement.Builder done =
+        NoticeAcknowledgement.newBuilder().setInode(inode.value()).setNoticeNumber(noticeNumber);
+    OpenStripe stripe = stripes.of(inode);
+    synchronized (stripe) {
+      OpenState state = stripe.open.get(inode);
+      if (state != null) {
+        done.setWatch(state.watch.toMessage().setOpenNumber(state.lastNumber));
+      }
+    }
+    return done.build();
   }
 
   /**
@@ -135,6 +187,7 @@ final class OpenFileTracker {
    */
   synchronized void endOpen(long number) {
     inFlightOpens.remove(number);
+    overtaken.values().removeIf(last -> inFlightOpens.floor(last) == null);
   }
 
   /**
@@ -145,7 +198,9 @@ final class OpenFileTracker {
     OpenStripe stripe = stripes.of(inode);
     synchronized (stripe) {
       OpenState state = stripe.open.computeIfAbsent(inode, i -> new OpenState());
-      state.handles++;
+      if (state.handles++ == 0 && number <= overtaken.getOrDefault(inode, 0L)) {
+        state.watch.clear();
+      }
       // A later open may have been closed before this response arrived; reporting that close would
       // also close this open.
       Long closedSince = closed.remove(inode);
@@ -154,7 +209,7 @@ final class OpenFileTracker {
       state.mayBeReported = true;
       if (number <= lastInFullReport) {
         stripe.unreported.add(inode);
-      } else {
+      } else if (number == state.lastNumber) { // a later number may still have to be reported
         stripe.unreported.remove(inode);
       }
     }

@@ -298,6 +298,7 @@ final class PollSharingTransport implements RpcTransport {
     if (reply.getSharedWaitMillis() > 0
         && poll.isEmpty()
         && reply.getRecalledCount() == 0
+        && reply.getNoticesCount() == 0
         && !reply.getSendFullList()
         && (reply.getLeaseMillis() > 0) == poll.destination.isLeasePoll) {
       synchronized (this) {

@@ -1,5 +1,6 @@
 package io.curvefs.client.file.volume;
 
+import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.DirtyRanges;
 import io.curvefs.client.file.IoAction;
@@ -15,6 +16,7 @@ import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitBlocks;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.FileSpans;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
@@ -51,6 +53,9 @@ final class VolumeBlockCommitter {
   private final List<ReservedRanges> reserved = new ArrayList<>();
   private final PartlyWrittenBlocks parts = new PartlyWrittenBlocks();
   private volatile boolean cancelled;
+
+  /** The bytes that may have changed on the devices since the last commit that got a response. */
+  private FileSpans changed = new FileSpans();
 
   /** Whether some written data was temporarily missing from the file and had to be rewritten. */
   private boolean restored;
@@ -105,6 +110,9 @@ final class VolumeBlockCommitter {
   PageFlusher writeOut(
       UncommittedVolumeWrites.WriteOut batch, ReservedBlockPool from, IoAction overwriteCheck) {
     reservedFrom = from;
+    for (FileRange range : batch.pages().rangesBefore(Long.MAX_VALUE)) {
+      changed.add(FileSpans.of(range.offset(), range.end()));
+    }
     return new PageFlusher(
         store, inode, committed, from, pending, parts, session(), batch, unflushed, overwriteCheck);
   }
@@ -166,6 +174,7 @@ final class VolumeBlockCommitter {
                 store.freshness().writeInFlightMax());
           }
           boolean wasRestored = restored;
+          changed = new FileSpans();
           clear();
           return new CommitResult(after, added, wasRestored);
         } catch (ErrorCodeException e) {
@@ -502,6 +511,7 @@ final class VolumeBlockCommitter {
       }
       byChunk(runs.subList(from, to)).forEach(commit::addChunks);
       boolean isLast = to == runs.size();
+      commit.addAllWritten(isLast ? changed.toList() : List.of());
       after = send(base, commit, isLast ? written.attributes() : AttributesToCommit.NONE);
       from = to;
     } while (from < runs.size());

@@ -1,0 +1,149 @@
+package io.curvefs.client.meta.session;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.proto.ChangeNotice;
+import io.curvefs.proto.FileSpan;
+import io.curvefs.proto.Watch;
+import io.curvefs.slice.FileSpans;
+
+/**
+ * The changes of one open file that this mount gets notices of; see docs/internals/shared-files.md.
+ * Does no I/O. Thread-safe.
+ *
+ * <p>Invariant: while the file has readers, the watch includes all bytes that were read or written
+ * here. It is narrowed here before the leader learns of that, and a wider one is used only after
+ * the leader has confirmed it.
+ */
+public final class FileWatch {
+  /** The result of a check that needs no request. */
+  public static final long COVERED = 0;
+
+  /** A file that has grown more often than this is busy. */
+  private static final int GROWTHS_MAX = 2;
+
+  /** Whether a program has opened the file for reading. Until then, notices need no work. */
+  @GuardedBy("this")
+  private boolean isRead;
+
+  @GuardedBy("this")
+  private FileSpan span = FileSpans.ALL;
+
+  @GuardedBy("this")
+  private boolean watchesGrowth = true;
+
+  @GuardedBy("this")
+  private long usedBegin = Long.MAX_VALUE;
+
+  @GuardedBy("this")
+  private long usedEnd;
+
+  @GuardedBy("this")
+  private int growths;
+
+  /** The data version of the last notice; 0 if there was none. */
+  private volatile long noticedVersion;
+
+  /** The number of times that the watch was widened, and how many of them are confirmed. */
+  @GuardedBy("this")
+  private long widenings;
+
+  @GuardedBy("this")
+  private long confirmed;
+
+  FileWatch() {}
+
+  public long noticedVersion() {
+    return noticedVersion;
+  }
+
+  /** Watches nothing until the first reader arrives. */
+  synchronized void clear() {
+    span = FileSpan.getDefaultInstance();
+    watchesGrowth = false;
+  }
+
+  public synchronized boolean isRead() {
+    return isRead;
+  }
+
+  /** Whether the file's length can change without a notice, although it has readers. */
+  public synchronized boolean missesGrowth() {
+    return isRead && (!watchesGrowth || confirmed != widenings);
+  }
+
+  /**
+   * Records a handle that can read.
+   *
+   * @param dataVersion the version that its open has seen
+   * @param hasPages whether the kernel may have kept pages from before the file was opened
+   * @return {@link #COVERED}, or the argument for {@link WatchClient#widen}
+   */
+  public synchronized long addReader(long dataVersion, boolean hasPages) {
+    if (!isRead && hasPages) {
+      usedBegin = 0;
+      usedEnd = Long.MAX_VALUE;
+    }
+    if ((!isRead && !watchesGrowth) || noticedVersion > dataVersion) {
+      watchesGrowth = true;
+      widen();
+    }
+    isRead = true;
+    return unconfirmed();
+  }
+
+  /** Records bytes that are about to be read or cached. The result is as for {@link #addReader}. */
+  public synchronized long use(long begin, long end) {
+    usedBegin = Math.min(usedBegin, begin);
+    usedEnd = Math.max(usedEnd, end);
+    if (isRead && (begin < span.getBegin() || end > span.getEnd())) {
+      widen();
+    }
+    return unconfirmed();
+  }
+
+  @GuardedBy("this")
+  private void widen() {
+    span = FileSpans.ALL;
+    widenings++;
+  }
+
+  @GuardedBy("this")
+  private long unconfirmed() {
+    return confirmed == widenings ? COVERED : widenings;
+  }
+
+  synchronized void confirm(long widening) {
+    confirmed = Math.max(confirmed, widening);
+  }
+
+  /** Narrows the watch so that it omits similar changes, and returns whether there are readers. */
+  synchronized boolean onNotice(ChangeNotice notice) {
+    noticedVersion = notice.getFile().getDataVersion();
+    if (!isRead) {
+      if (notice.hasGrown() || notice.getOverwrittenCount() > 0) {
+        clear();
+      }
+      return false;
+    }
+    if (notice.hasGrown() && ++growths > GROWTHS_MAX && notice.getCrowded()) {
+      watchesGrowth = false;
+    }
+    if (!notice.getTruncated()) { // the file may grow into that range again
+      notice.getOverwrittenList().forEach(this::omitIfUnused);
+    }
+    return true;
+  }
+
+  private synchronized void omitIfUnused(FileSpan changed) {
+    if (changed.getBegin() >= usedEnd) {
+      span = FileSpans.of(span.getBegin(), Math.min(span.getEnd(), changed.getBegin()));
+    }
+    if (changed.getEnd() <= usedBegin) {
+      span = FileSpans.of(Math.max(span.getBegin(), changed.getEnd()), span.getEnd());
+    }
+  }
+
+  synchronized Watch.Builder toMessage() {
+    return Watch.newBuilder().setSpan(span).setGrowth(watchesGrowth);
+  }
+}

@@ -1,0 +1,254 @@
+package io.curvefs.client.vfs;
+
+import io.curvefs.client.file.FileIo;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.FileWatch;
+import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.session.WatchClient;
+import io.curvefs.client.pagecache.PageCache;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.ChangeNotice;
+import io.curvefs.slice.FileSpans;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Makes the files that programs have open for reading follow other hosts' writes; see
+ * docs/internals/shared-files.md. Thread-safe.
+ *
+ * <p>Invariant: data and lengths are served from the last known version only as far as the file's
+ * {@link FileWatch} covers them, and only while writers wait for this mount. Everything else is
+ * served after a request.
+ */
+final class RemoteChanges {
+  private static final Logger log = LoggerFactory.getLogger(RemoteChanges.class);
+
+  /** How often the kernel is given a length that no notice brings. */
+  private static final Duration LENGTH_REFRESH = Duration.ofSeconds(2);
+
+  private final NamespaceClient namespace;
+  private final MetaClient meta;
+  private final WatchClient watches;
+  private final OpenFiles files;
+  private final PendingDataGate pending;
+  private final PageCache cache;
+  private final NoticeQueue notices;
+  private final Set<InodeId> refreshing = ConcurrentHashMap.newKeySet();
+
+  RemoteChanges(NamespaceClient namespace, MetaClient meta, OpenFiles files) {
+    this.namespace = namespace;
+    this.meta = meta;
+    this.watches = meta.watches();
+    this.files = files;
+    this.pending = files.pending();
+    this.cache = files.pageCache;
+    this.notices = new NoticeQueue(meta.scheduler(), this::apply);
+  }
+
+  /** Call it once the kernel can be notified. */
+  void start() {
+    watches.start(this::onNotice);
+  }
+
+  private CompletableFuture<?> onNotice(ChangeNotice notice, boolean isLate) {
+    namespace.cacheIfNewer(Attributes.of(notice.getFile()));
+    return notices.add(notice, isLate);
+  }
+
+  // ---- requests ----
+
+  /** Records a handle that can read, before the reply to its open. */
+  void onReaderOpened(FileHandle open, boolean keepsPages) throws ErrorCodeException {
+    InodeId inode = open.data.inode();
+    FileWatch watch = watches.watchOf(inode);
+    if (watch == null) {
+      return;
+    }
+    watches.awaitFirstLease(inode);
+    boolean hasPages = keepsPages && cache.versions().mayHavePages(inode);
+    long widening = watch.addReader(open.cached.openedVersion(), hasPages);
+    if (widening != FileWatch.COVERED) {
+      watches.widen(
+          inode,
+          watch,
+          widening,
+          () -> {
+            fetch(inode);
+            cache.kernel().runIdle(() -> apply(notice(inode).setUnknown(true).build()));
+          });
+    }
+  }
+
+  /** Must precede each read for a program. */
+  void beforeRead(InodeId inode, long begin, long end) throws ErrorCodeException {
+    FileWatch watch = watches.watchOf(inode);
+    if (watch != null
+        && !cover(inode, watch, begin, end)
+        && watch.isRead()
+        && (isBehind(inode) || lacksNotice(inode, watch))) {
+      fetch(inode);
+    }
+  }
+
+  /** Must precede each write that leaves its data in the kernel's cache. */
+  void beforeBufferedWrite(InodeId inode, long begin, long end) throws ErrorCodeException {
+    FileWatch watch = watches.watchOf(inode);
+    if (watch != null) {
+      var unused = cover(inode, watch, begin, end);
+    }
+  }
+
+  /** Returns whether that has taken a request. */
+  private boolean cover(InodeId inode, FileWatch watch, long begin, long end)
+      throws ErrorCodeException {
+    long widening = watch.use(begin, end);
+    if (widening != FileWatch.COVERED) {
+      watches.widen(inode, watch, widening, () -> fetch(inode));
+    }
+    return widening != FileWatch.COVERED;
+  }
+
+  private boolean isBehind(InodeId inode) {
+    return !watches.isCurrent(inode) || notices.isLate(inode);
+  }
+
+  /** A full cache can lose the inode of a notice, and then accept an older response. */
+  private boolean lacksNotice(InodeId inode, FileWatch watch) {
+    Attributes last = watch.noticedVersion() == 0 ? null : namespace.lastCached(inode);
+    return last != null && last.dataVersion() < watch.noticedVersion();
+  }
+
+  private void fetch(InodeId inode) throws ErrorCodeException {
+    pending.show(namespace.freshAttributes(inode));
+  }
+
+  /** Whether no notice would end the kernel's cached attributes of a file that has readers. */
+  boolean needsRequests(InodeId inode) {
+    FileWatch watch = cache.isOpen(inode) ? watches.watchOf(inode) : null;
+    return watch != null && watch.isRead() && (watch.missesGrowth() || isBehind(inode));
+  }
+
+  /** Returns the current attributes of a file if it {@link #needsRequests}, and otherwise null. */
+  @Nullable Attributes attributesIfNeeded(InodeId inode) throws ErrorCodeException {
+    if (!needsRequests(inode)) {
+      return null;
+    }
+    Attributes now = current(inode);
+    if (isBehind(inode) && !cache.versions().isCurrent(now)) {
+      pending.show(now);
+      cache.dropPagesBriefly(inode);
+    }
+    return now;
+  }
+
+  private Attributes current(InodeId inode) throws ErrorCodeException {
+    Attributes leased = namespace.leasedAttributes(inode);
+    return leased != null ? leased : namespace.freshAttributes(inode);
+  }
+
+  /** Drops the pages that a stalled mount has kept, as a program expects after a sync. */
+  void afterSync(InodeId inode) throws ErrorCodeException {
+    if (isBehind(inode)) {
+      var unused = attributesIfNeeded(inode);
+    }
+  }
+
+  /** Waits until other hosts' readers see this mount's commits. The caller must hold no lock. */
+  void awaitReaders(InodeId inode) throws ErrorCodeException {
+    meta.sentNotices().await(inode, () -> {});
+  }
+
+  /**
+   * Like {@link #awaitReaders}, during a truncation. The kernel then writes back no page, so a drop
+   * of dirty pages here, for another host that is truncating too, would wait for this call.
+   */
+  void awaitReadersOfTruncation(InodeId inode) throws ErrorCodeException {
+    meta.sentNotices()
+        .await(
+            inode,
+            () -> {
+              if (cache.mayBeMapped(inode)) {
+                notices.giveUpWaiting(inode);
+              }
+            });
+  }
+
+  // ---- notices ----
+
+  private static ChangeNotice.Builder notice(InodeId inode) {
+    return ChangeNotice.newBuilder().setInode(inode.value());
+  }
+
+  /** Brings the kernel's caches up to date. A notice without any change refreshes the length. */
+  private void apply(ChangeNotice notice) {
+    InodeId inode = new InodeId(notice.getInode());
+    FileIo data = files.find(inode);
+    if (data == null || !cache.isOpen(inode)) {
+      return; // an open in progress compares its version with the notice's
+    }
+    boolean onlyGrew = notice.getOverwrittenCount() == 0 && !notice.getUnknown();
+    // A reader that had to wait for each new line's upload would never reach the end of a busy log.
+    boolean isPostponed = onlyGrew && pending.isAwaited(inode);
+    try {
+      if (isPostponed) {
+        cache.invalidateAttributes(inode);
+      } else {
+        update(data, notice);
+      }
+    } catch (ErrorCodeException e) {
+      log.debug("cannot get the changed attributes of inode {}: {}", inode, e.getMessage());
+      cache.dropPages(inode);
+    }
+    FileWatch watch = watches.watchOf(inode);
+    if (watch != null && (isPostponed || watch.missesGrowth()) && refreshing.add(inode)) {
+      meta.scheduler().after(LENGTH_REFRESH).execute(() -> refreshLength(inode));
+    }
+  }
+
+  private void refreshLength(InodeId inode) {
+    refreshing.remove(inode);
+    var unused = notices.add(notice(inode).build(), false);
+  }
+
+  private void update(FileIo data, ChangeNotice notice) throws ErrorCodeException {
+    InodeId inode = data.inode();
+    if (!notice.hasFile() && !notice.getUnknown()) {
+      try {
+        var unused = namespace.attributes(inode);
+      } catch (ErrorCodeException e) {
+        return; // the next refresh tries again, and no page is known to be stale
+      }
+    }
+    if (notice.getOverwrittenCount() > 0 && cache.markShared(inode)) {
+      commitWholePages(data);
+    }
+    Attributes now =
+        cache.reported(data.withUncommitted(() -> pending.show(namespace.lastKnown(inode))));
+    FileSpans changed = new FileSpans();
+    notice.getOverwrittenList().forEach(changed::add);
+    changed.add(notice.getGrown());
+    if (notice.getUnknown()) {
+      cache.catchUp(now);
+    }
+    if (!notice.getUnknown() || !changed.toList().isEmpty()) {
+      cache.follow(now, changed.toList(), notice.getTruncated());
+    }
+  }
+
+  /** Until their commit reduces them to their changes, such pages hide the other host's bytes. */
+  private static void commitWholePages(FileIo data) {
+    try {
+      data.flush();
+    } catch (IOException e) {
+      log.warn("inode {}: cannot flush mapped pages: {}", data.inode(), e.getMessage());
+    }
+  }
+}

@@ -1,0 +1,118 @@
+package io.curvefs.metaserver.service;
+
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.session.NoticeBuilder;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
+import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.proto.ChangeNotice;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.KeepOpenReply;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.Outcome;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Target;
+import io.curvefs.slice.ContentChanges;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+
+/** Sends notices of changes to the sessions that have a file open, and lets writers wait. */
+final class ChangeNoticeService {
+  /** How long a writer's wait is held before it must be repeated. */
+  private static final Duration HOLD_MAX = Duration.ofSeconds(1);
+
+  private ChangeNoticeService() {}
+
+  /** Returns the file whose content a request changes, if another session has it open. */
+  private static @Nullable FileKey sharedFile(LeaderState leadership, MutateRequest request) {
+    long inode = ContentChanges.inodeOf(request);
+    if (inode <= 0) {
+      return null;
+    }
+    FileKey file = new FileKey(request.getTarget().getFileSystem(), new InodeId(inode));
+    return leadership.opens().isOpenByOthers(file, sessionOf(request.getTarget())) ? file : null;
+  }
+
+  private static SessionId sessionOf(Target target) {
+    return new SessionId(target.getSession());
+  }
+
+  /** Returns the argument for {@link #afterChange}. Call it just before the proposal. */
+  static @Nullable Inode beforeChange(
+      MetadataRaftGroup group, LeaderState leadership, MutateRequest request) {
+    FileKey file = sharedFile(leadership, request);
+    return file == null
+        ? null
+        : new NamespaceRows(group.rows(), file.fileSystem()).inode(file.inode());
+  }
+
+  /** Notifies the watchers of an applied request, and returns {@code MutateReply.notice}. */
+  static long afterChange(
+      LeaderState leadership, MutateRequest request, @Nullable Inode planned, Outcome outcome) {
+    FileKey file = sharedFile(leadership, request);
+    Inode after = outcome.getInode();
+    if (file == null || (planned != null && planned.getDataVersion() == after.getDataVersion())) {
+      return 0;
+    }
+    long previous =
+        outcome.hasPreviousDataVersion()
+            ? outcome.getPreviousDataVersion()
+            : after.getDataVersion() - 1;
+    ChangeNotice change =
+        planned == null
+            ? NoticeBuilder.of(request, Inode.getDefaultInstance(), false, after)
+            : NoticeBuilder.of(request, planned, planned.getDataVersion() == previous, after);
+    return leadership.notices().onChanged(file, sessionOf(request.getTarget()), change);
+  }
+
+  /** Adds a session's notices to the response to its poll. */
+  static void addNotices(
+      MetadataRaftGroup group, LeaderState leadership, Target target, KeepOpenReply.Builder reply) {
+    leadership.notices().addTo(reply, sessionOf(target));
+    NamespaceRows rows = new NamespaceRows(group.rows(), target.getFileSystem());
+    for (int i = 0; i < reply.getNoticesCount(); i++) {
+      ChangeNotice notice = reply.getNotices(i);
+      Inode file = rows.inode(new InodeId(notice.getInode()));
+      if (file != null) {
+        reply.setNotices(i, notice.toBuilder().setFile(file));
+      }
+    }
+  }
+
+  /**
+   * Serves {@code GetInodes.awaited_notice}. A new leader knows the watchers only once all sessions
+   * have reported, and a former leader must not take their silence for an expired lease.
+   */
+  static CompletableFuture<ReadReply> await(
+      MetadataRaftGroup group, LeaderState leadership, ReadRequest request) {
+    InodeId inode = new InodeId(request.getGetInodes().getIds(0));
+    FileKey file = new FileKey(request.getTarget().getFileSystem(), inode);
+    if (!leadership.leases().isSettled()) {
+      return hold(group, leadership.leases().awaitSettled().thenApply(settled -> true))
+          .thenApply(
+              any -> {
+                leadership.leases().expire();
+                return repeat(ContentChanges.UNKNOWN_NOTICE);
+              });
+    }
+    long number = leadership.notices().inThisTerm(request.getGetInodes().getAwaitedNotice());
+    return hold(
+            group, leadership.notices().awaitSettled(file, sessionOf(request.getTarget()), number))
+        .thenCompose(
+            isSettled ->
+                group.barrier(leadership).thenApply(passed -> repeat(isSettled ? 0 : number)));
+  }
+
+  private static CompletableFuture<Boolean> hold(
+      MetadataRaftGroup group, CompletableFuture<Boolean> wait) {
+    return group.scheduler().completeOnTimeout(wait, false, HOLD_MAX);
+  }
+
+  private static ReadReply repeat(long notice) {
+    return ReadReply.newBuilder().setAwaitedNotice(notice).build();
+  }
+}

@@ -1,0 +1,81 @@
+package io.curvefs.metaserver.session;
+
+import io.curvefs.proto.ChangeNotice;
+import io.curvefs.proto.ChunkExtents;
+import io.curvefs.proto.FileSpan;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.MutateRequestOrBuilder;
+import io.curvefs.proto.PendingWrite;
+import io.curvefs.proto.PunchHole;
+import io.curvefs.slice.FileSpans;
+import io.curvefs.space.VolumeLayout;
+import java.util.ArrayList;
+import java.util.List;
+
+/** Determines what a request has changed of the bytes that a file's readers see. */
+public final class NoticeBuilder {
+  private NoticeBuilder() {}
+
+  /**
+   * Describes a request that has been applied.
+   *
+   * @param before the file at some time before the request
+   * @param isPrevious whether no other change of its data lies between the two
+   */
+  public static ChangeNotice of(
+      MutateRequestOrBuilder request, Inode before, boolean isPrevious, Inode after) {
+    ChangeNotice.Builder notice = ChangeNotice.newBuilder().setInode(after.getId());
+    if (request.hasDiscardPending()) {
+      return notice.setTruncated(true).addOverwritten(FileSpans.ALL).build();
+    }
+    if (request.hasSetAttributes()) {
+      return notice
+          .setTruncated(true)
+          .addOverwritten(FileSpans.of(after.getLength(), Long.MAX_VALUE))
+          .build();
+    }
+    long oldEnd = isPrevious ? lengthWithPending(before) : Long.MAX_VALUE;
+    long newEnd = lengthWithPending(after);
+    FileSpans overwritten = new FileSpans();
+    List<FileSpan> written = writtenInPlace(request);
+    for (FileSpan span : written) {
+      overwritten.add(FileSpans.of(span.getBegin(), Math.min(span.getEnd(), oldEnd)));
+    }
+    // In between, another session may have truncated the file.
+    boolean mayHaveRegrown =
+        !isPrevious
+            && (written.isEmpty() || written.stream().anyMatch(span -> span.getEnd() >= newEnd));
+    if (mayHaveRegrown || after.getLength() > before.getLength() || newEnd > oldEnd) {
+      notice.setGrown(FileSpans.of(before.getLength(), newEnd));
+    }
+    return notice.addAllOverwritten(overwritten.toList()).build();
+  }
+
+  private static long lengthWithPending(Inode file) {
+    return file.getPendingList().stream()
+        .mapToLong(PendingWrite::getLength)
+        .reduce(file.getLength(), Math::max);
+  }
+
+  /** Omits appends, because the leader places them after all data that a reader has seen. */
+  private static List<FileSpan> writtenInPlace(MutateRequestOrBuilder request) {
+    if (request.hasMarkPending() && !request.getMarkPending().getWrite().getAppended()) {
+      List<FileSpan> written = request.getMarkPending().getWrittenList();
+      return written.isEmpty() ? List.of(FileSpans.ALL) : written;
+    }
+    if (request.hasPunchHole()) {
+      PunchHole hole = request.getPunchHole();
+      long begin = hole.getFirstBlock() * VolumeLayout.BLOCK_BYTES;
+      return List.of(FileSpans.of(begin, begin + hole.getCount() * VolumeLayout.BLOCK_BYTES));
+    }
+    List<FileSpan> written = new ArrayList<>(request.getCommitBlocks().getWrittenList());
+    if (!request.getCommit().getAppend()) {
+      for (ChunkExtents chunk : request.getCommit().getChunksList()) {
+        chunk
+            .getExtentsList()
+            .forEach(extent -> written.add(FileSpans.of(chunk.getIndex(), extent)));
+      }
+    }
+    return written;
+  }
+}

@@ -1,0 +1,74 @@
+package io.curvefs.metaserver.session;
+
+import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
+import io.curvefs.proto.ChangeNotice;
+import io.curvefs.proto.Watch;
+import io.curvefs.slice.ContentChanges;
+import io.curvefs.slice.FileSpans;
+import java.util.HashMap;
+import java.util.Iterator;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A session's watches, and the notices that it has not received, at most two for each file. Not
+ * thread-safe.
+ */
+final class Watcher {
+  private static final int NOTICES_PER_RESPONSE = 1000;
+  private static final Watch EVERYTHING =
+      Watch.newBuilder().setSpan(FileSpans.ALL).setGrowth(true).build();
+
+  final Map<FileKey, Watch> narrowed = new HashMap<>();
+  long heardAt;
+
+  /** Completes the session's poll. */
+  CompletableFuture<@Nullable Void> woken = new CompletableFuture<>();
+
+  private final Map<FileKey, ChangeNotice> queued = new LinkedHashMap<>();
+
+  /** The notices of the last response, which may have been lost. */
+  private final Map<FileKey, ChangeNotice> sent = new LinkedHashMap<>();
+
+  private long sentNumber;
+
+  Watch watchOf(FileKey file, long openNumber) {
+    Watch watch = narrowed.get(file);
+    return watch != null && watch.getOpenNumber() == openNumber ? watch : EVERYTHING;
+  }
+
+  void add(FileKey file, ChangeNotice notice) {
+    queued.merge(file, notice, ContentChanges::merge);
+  }
+
+  void onReceived(long number) {
+    if (number == sentNumber) {
+      sent.clear();
+    }
+  }
+
+  boolean hasNotices() {
+    return hasQueued() || !sent.isEmpty();
+  }
+
+  boolean hasQueued() {
+    return !queued.isEmpty();
+  }
+
+  /** Returns the notices for a response. Each has all changes of its file so far. */
+  List<ChangeNotice> send(long number) {
+    for (Iterator<Map.Entry<FileKey, ChangeNotice>> all = queued.entrySet().iterator();
+        all.hasNext(); ) {
+      Map.Entry<FileKey, ChangeNotice> next = all.next();
+      if (sent.size() < NOTICES_PER_RESPONSE || sent.containsKey(next.getKey())) {
+        sent.merge(next.getKey(), next.getValue(), ContentChanges::merge);
+        all.remove();
+      }
+    }
+    sentNumber = number;
+    return List.copyOf(sent.values());
+  }
+}
