@@ -39,7 +39,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Afterwards every name refers to a linked inode, every link count is the number of names, and
  * every directory has one name and is reachable from the root. No inode is deleted: one without a
- * name gets one in a new directory below the root.
+ * name gets one in a new directory below the root. A directory awaits a recount if one of its
+ * entries is charged to the wrong quotas.
  */
 final class NamespaceRepair {
   private static final long ROOT = InodeId.ROOT.value();
@@ -69,6 +70,9 @@ final class NamespaceRepair {
   private long foundCount;
   private long foundDirectory;
   private long rowsRead;
+
+  /** The directory that {@link #isChargedAt} has read last. Neighbouring inodes often share it. */
+  private Inode lastParent = Inode.getDefaultInstance();
 
   /** A directory entry. */
   private record Link(long child, long parent, FileType type, ByteString name) {
@@ -269,6 +273,7 @@ final class NamespaceRepair {
               .findFirst()
               .orElse(links.get(0));
       links.stream().filter(link -> !link.equals(kept)).forEach(this::discard);
+      links.retainAll(List.of(kept));
       setName(kept, inode.getParent());
     } else if (links.size() != inode.getNlink()) {
       groupOf(inode.getId())
@@ -280,6 +285,23 @@ final class NamespaceRepair {
                           .setInode(inode.getId())
                           .setDelta(links.size() - inode.getNlink())));
     }
+    if (links.stream().noneMatch(link -> isChargedAt(inode, link.parent))) {
+      recountQuotas(links.get(0).parent);
+    }
+  }
+
+  /** Whether an inode counts for the quotas of a directory, its own, and no others. */
+  private boolean isChargedAt(Inode inode, long parent) {
+    if (lastParent.getId() != parent) {
+      lastParent =
+          Objects.requireNonNull(
+              groupOf(parent).rows().get(RowKeys.inode(id, parent), Inode.parser()));
+    }
+    List<Long> trees = new ArrayList<>(lastParent.getExtras().getTreesList());
+    if (inode.getExtras().hasQuota()) {
+      trees.add(inode.getId());
+    }
+    return trees.equals(inode.getExtras().getTreesList());
   }
 
   /** Records a directory's only name, and corrects its parent. */
@@ -295,7 +317,6 @@ final class NamespaceRepair {
                           .setInode(link.child)
                           .setOldParent(oldParent)
                           .setParent(link.parent)));
-      recountQuotas(link.parent);
     }
   }
 
@@ -410,8 +431,10 @@ final class NamespaceRepair {
   }
 
   private void recountQuotas(long directory) {
-    groupOf(directory)
-        .apply(id, Effect.newBuilder().setRecount(Recount.newBuilder().setDirectory(directory)));
+    RebuiltGroup group = groupOf(directory);
+    if (group.rows().get(RowKeys.recount(id, directory)) == null) {
+      group.apply(id, Effect.newBuilder().setRecount(Recount.newBuilder().setDirectory(directory)));
+    }
   }
 
   private String path(Link link) {

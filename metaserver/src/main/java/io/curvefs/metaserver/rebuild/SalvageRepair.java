@@ -16,6 +16,7 @@ import io.curvefs.proto.Garbage;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Partition;
 import io.curvefs.proto.QueuedUpload;
+import io.curvefs.proto.SnapshotMark;
 import io.curvefs.runtime.time.WallClock;
 import java.util.Arrays;
 import java.util.List;
@@ -48,6 +49,7 @@ record SalvageRepair(
         repairUploadQueue(group);
       }
     }
+    groups.values().forEach(this::markSnapshots);
     // The groups' shares of a quota only add up as a whole, so all of them are counted again.
     long[] nextInodes = inodesAfterNames();
     groups.values().forEach(group -> index(group, nextInodes));
@@ -193,6 +195,47 @@ record SalvageRepair(
       group.change(rows -> rows.put(RowKeys.inode(id(), directory), inode));
       losses.add(directory, FileLoss.LOST_ATTRIBUTES);
       noteDoubt(group, directory);
+    }
+  }
+
+  /** A snapshot could not be deleted if a recreated directory in it lacked the mark. */
+  private void markSnapshots(RebuiltGroup group) {
+    group
+        .rows()
+        .forEachRow(
+            RowKeys.inodes(id()),
+            row -> {
+              Inode inode = row.parse(Inode.parser());
+              if (inode.getType() == FileType.DIRECTORY && inode.getExtras().hasSnapshot()) {
+                markSubdirectories(group, inode.getId());
+              }
+            });
+  }
+
+  private void markSubdirectories(RebuiltGroup group, long directory) {
+    group
+        .rows()
+        .forEachRow(
+            RowKeys.dentries(id(), directory),
+            row -> {
+              Dentry entry = row.parse(Dentry.parser());
+              if (entry.getType() == FileType.DIRECTORY
+                  && losses.get(entry.getChild()).contains(FileLoss.LOST_ATTRIBUTES)) {
+                mark(entry.getChild());
+              }
+            });
+  }
+
+  private void mark(long recreated) {
+    int partition = new InodeId(recreated).partition();
+    RebuiltGroup group =
+        Objects.requireNonNull(groups.get(fileSystem.getPartitionGroups(partition)));
+    byte[] key = RowKeys.inode(id(), recreated);
+    Inode.Builder inode = Objects.requireNonNull(group.rows().get(key, Inode.parser())).toBuilder();
+    if (!inode.getExtras().hasSnapshot()) {
+      inode.getExtrasBuilder().setSnapshot(SnapshotMark.getDefaultInstance());
+      group.change(rows -> rows.put(key, inode));
+      markSubdirectories(group, recreated);
     }
   }
 

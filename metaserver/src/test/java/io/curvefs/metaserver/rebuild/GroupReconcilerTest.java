@@ -395,6 +395,25 @@ class GroupReconcilerTest {
   }
 
   @Test
+  void a_directory_is_recounted_if_the_group_of_an_entry_has_missed_its_quota() throws IOException {
+    long child = create(ROOT, 2, FileType.DIRECTORY).child;
+    int early = history.size();
+    Effect.Builder quota = Effect.newBuilder();
+    quota.getSetQuotaBuilder().setDirectory(ROOT).getQuotaBuilder().setInodesMax(9);
+    group(1).apply(FS, quota);
+    Effect.Builder charge = Effect.newBuilder();
+    charge.getSetTreesBuilder().setInode(child).addTrees(ROOT);
+    group(2).apply(FS, charge);
+    group(1).change(rows -> rows.delete(RowKeys.recount(FS, ROOT)));
+
+    for (int cut : List.of(early, history.size())) {
+      survive(history.size(), cut, history.size());
+      assertThat(reconcile().foundInodes()).isZero();
+      assertThat(rows(1).get(RowKeys.recount(FS, ROOT)) != null).isEqualTo(cut == early);
+    }
+  }
+
+  @Test
   void directories_that_became_each_others_parents_are_reachable_again() throws IOException {
     Name first = create(ROOT, 2, FileType.DIRECTORY);
     Name second = create(ROOT, 3, FileType.DIRECTORY);
