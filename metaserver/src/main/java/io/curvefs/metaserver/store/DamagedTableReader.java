@@ -77,6 +77,14 @@ final class DamagedTableReader {
         failing = greater;
       }
     }
+    // Keys that differ only in trailing zeros are one number, but a block may end between them.
+    for (byte[] key = key(failing);
+        key.length <= KEY_BYTES_MAX;
+        key = Arrays.copyOf(key, key.length + 1)) {
+      if (Arrays.compareUnsigned(key, from) > 0 && !failure.equals(failureAt(key))) {
+        return key;
+      }
+    }
     return failing.bitCount() == KEY_BITS ? null : key(failing.add(BigInteger.ONE));
   }
 

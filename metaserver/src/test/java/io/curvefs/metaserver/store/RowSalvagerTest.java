@@ -14,9 +14,12 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Random;
+import java.util.Set;
 import java.util.function.Consumer;
+import java.util.function.LongFunction;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
@@ -90,13 +93,13 @@ class RowSalvagerTest {
   }
 
   /** Counts the rows that a lookup finds in the damaged store. */
-  private int countReadable() throws IOException {
+  private int countReadable(LongFunction<byte[]> key) throws IOException {
     int[] failed = {0};
     try (ReplicaRowStore store =
         ReplicaRowStore.open(directory.resolve("store"), memory, damage -> {})) {
       for (long id = 0; id < ROWS; id++) {
         try {
-          assertThat(store.get(RowKeys.inode(FS, id))).isNotNull();
+          assertThat(store.get(key.apply(id))).isNotNull();
         } catch (RowStoreFailedException e) {
           failed[0]++;
         }
@@ -123,11 +126,52 @@ class RowSalvagerTest {
       List<Row> rows = all(copy, RowKeys.inodes(FS));
       assertThat(rows.size())
           .isBetween(ROWS - flips.length * ROWS_PER_BLOCK_MAX, ROWS - flips.length);
-      assertThat(rows).hasSize(countReadable());
+      assertThat(rows).hasSize(countReadable(RowSalvagerTest::inode));
       assertThat(rows)
           .allMatch(row -> Arrays.equals(row.value(), value(RowKeys.inodeOf(row.key()))));
       assertThat(all(copy, SalvageKeys.marker())).as("the marker, and no doubtful row").hasSize(1);
     }
+  }
+
+  /** The index then separates two blocks by a key that lacks only the zeros of the next one. */
+  @Test
+  void the_row_after_a_damaged_block_survives_if_its_key_ends_with_zeros() throws IOException {
+    List<byte[]> keys = LongStream.range(0, ROWS).mapToObj(id -> RowKeys.chunk(FS, id, 0)).toList();
+    flip(table(rows -> keys.forEach(key -> rows.put(key, value(RowKeys.inodeOf(key))))), 100_000);
+
+    try (ReplicaRowStore copy = salvage()) {
+      assertThat(all(copy, RowKeys.chunks(FS)).size())
+          .isLessThan(ROWS)
+          .isEqualTo(countReadable(id -> RowKeys.chunk(FS, id, 0)));
+    }
+  }
+
+  /** The filter, the index, the properties and the footer follow the last block of rows. */
+  @Test
+  @Tag("extended")
+  void a_flipped_bit_near_the_end_of_a_table_gives_no_wrong_row_and_no_unmarked_loss()
+      throws IOException {
+    Path table =
+        table(rows -> LongStream.range(0, 200).forEach(id -> rows.put(inode(id), value(id))));
+    Set<Integer> survivors = new HashSet<>();
+    for (int back = 1; back < 2000; back += back < 60 ? 6 : 40) {
+      flip(table, Files.size(table) - back);
+      try (ReplicaRowStore copy = salvage()) {
+        List<Row> rows = all(copy, RowKeys.inodes(FS));
+        assertThat(rows)
+            .allMatch(row -> Arrays.equals(row.value(), value(RowKeys.inodeOf(row.key()))));
+        assertThat(rows.size() == 200 || copy.get(SalvageKeys.marker()) != null)
+            .as("%d bytes before the end", back)
+            .isTrue();
+        survivors.add(rows.size());
+      }
+      flip(table, Files.size(table) - back);
+    }
+    assertThat(survivors).contains(0, 200);
+  }
+
+  private static byte[] inode(long id) {
+    return RowKeys.inode(FS, id);
   }
 
   @Test
