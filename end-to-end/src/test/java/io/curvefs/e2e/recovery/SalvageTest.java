@@ -9,18 +9,20 @@ import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
+import io.curvefs.metaserver.store.RowKeys;
 import java.io.IOException;
-import java.io.RandomAccessFile;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Comparator;
+import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.stream.Stream;
+import java.util.Set;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.rocksdb.RocksDBException;
 
 /**
  * Bits flip in the only copy of a group, which has a file system in a bucket and one on a volume.
@@ -48,7 +50,7 @@ class SalvageTest {
   @Test
   void
       all_files_outside_the_damaged_blocks_survive_and_no_space_is_freed_until_the_loss_is_accepted()
-          throws IOException {
+          throws IOException, RocksDBException {
     try (Cluster cluster = new Cluster(1, List.of("--groups", "1"))) {
       cluster.createFileSystem(Storage.BUCKET, "train", "--trash", "1d");
       cluster.createFileSystem(Storage.VOLUME, "fast");
@@ -66,13 +68,7 @@ class SalvageTest {
       assertThat(rebuild(cluster)).doesNotContain("salvaged");
 
       cluster.metaserver(1).stop();
-      Path group = cluster.dataDirectory(1).resolve("groups/1");
-      Path inSnapshot = largestTable(group.resolve("snapshot"));
-      Path inRows = largestTable(group.resolve("state"));
-      flipBits(inSnapshot);
-      if (!Files.isSameFile(inSnapshot, inRows)) { // RocksDB has compacted the rows meanwhile
-        flipBits(inRows);
-      }
+      Set<String> damaged = damage(cluster.dataDirectory(1).resolve("groups/1"));
       cluster.startMetaserver(1);
 
       assertThat(cluster.run(line("cluster", "check")).out())
@@ -86,7 +82,7 @@ class SalvageTest {
       Mount.mountAll(train, fast);
       Shell.bash(fast.root(), "head -c 8M /dev/urandom > new");
       fast.dropCaches();
-      int lost = 0;
+      List<String> lost = new ArrayList<>();
       for (Mount mount : List.of(train, fast)) {
         String everywhere = Shell.bash(mount.root(), "find . -type f");
         for (String name : names.get(mount)) {
@@ -95,7 +91,10 @@ class SalvageTest {
             continue;
           }
           // A directory that has lost its name is in lost+found, with its files.
-          lost += everywhere.contains(Path.of(name).getFileName().toString()) ? 0 : 1;
+          String file = Path.of(name).getFileName().toString();
+          if (!everywhere.contains(file)) {
+            lost.add(file);
+          }
           Path gone = Path.of("/", name);
           while (!Files.exists(Path.of(mount.root() + gone.getParent().toString()))) {
             gone = gone.getParent();
@@ -107,7 +106,7 @@ class SalvageTest {
         }
         assertThat(cluster.fsck(mount.fileSystem()).ok().out()).contains("is consistent");
       }
-      assertThat(lost).isBetween(1, FILES);
+      assertThat(lost).isNotEmpty().isSubsetOf(damaged);
       cluster.run(line("quota", "check", "train")).ok();
 
       assertThat(cluster.run(line("gc", "train", "--delete", "--age", "1s", "--force")).err())
@@ -139,24 +138,23 @@ class SalvageTest {
     return report;
   }
 
-  private static Path largestTable(Path directory) throws IOException {
-    try (Stream<Path> files = Files.walk(directory)) {
-      return files
-          .filter(file -> file.toString().endsWith(".sst"))
-          .max(Comparator.comparingLong(file -> file.toFile().length()))
-          .orElseThrow();
+  /**
+   * Damages a block of inodes, one of names and one of chunks, and returns the names that need
+   * them. {@code SalvageRepairTest} loses every other range of rows, and {@code RowSalvagerTest}
+   * damages the other parts of a table.
+   */
+  private static Set<String> damage(Path group) throws IOException, RocksDBException {
+    // The two share their largest table, unless RocksDB has compacted the rows meanwhile.
+    List<StoredTables> copies =
+        List.of(
+            new StoredTables(group.resolve("snapshot")), new StoredTables(group.resolve("state")));
+    Set<String> names = new HashSet<>();
+    for (StoredTables tables : copies) {
+      tables.damage(RowKeys.inodes(0), 50);
+      tables.damage(RowKeys.dentries(0), 75);
+      tables.damage(RowKeys.chunks(), 33);
+      names.addAll(tables.damagedNames());
     }
-  }
-
-  private static void flipBits(Path file) throws IOException {
-    try (RandomAccessFile table = new RandomAccessFile(file.toFile(), "rw")) {
-      for (int percent : List.of(8, 50, 90)) {
-        long offset = table.length() * percent / 100;
-        table.seek(offset);
-        int old = table.read();
-        table.seek(offset);
-        table.write(old ^ 1);
-      }
-    }
+    return names;
   }
 }
