@@ -27,7 +27,7 @@ public final class QuickstartStopCommand implements Callable<Integer> {
       description = "Directory for server data, caches and logs. Default: ~/.curvefs-quickstart")
   private @Nullable Path data;
 
-  @Option(names = "--purge", description = "Also delete the data.")
+  @Option(names = "--purge", description = "Also delete the data and the admin token.")
   private boolean purge;
 
   @Override

@@ -11,6 +11,9 @@ import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.ProcessLogs;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.localcluster.LocalClusterArguments;
+import io.curvefs.metaserver.node.DataDirectory;
+import io.curvefs.runtime.auth.ClusterKey;
+import io.curvefs.runtime.auth.TokenSource.Keyring;
 import io.curvefs.tools.quickstart.QuickstartSettings;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -89,8 +92,30 @@ class QuickstartTest {
     assertThat(mount).as("where programs might go on writing").doesNotExist();
     assertThat(Shell.tryBash(directory, "pgrep -f " + data).out()).isEmpty();
 
-    Shell.run(Checkout.CURVEFS, "stop", "--data", data, "--purge").ok();
-    assertThat(data).doesNotExist();
+    Path token = tokenFile();
+    assertThat(token).as("without --purge").exists();
+
+    // These have the same token, so that only their names tell them from the quickstart's file.
+    List<Path> others =
+        List.of(
+            Files.copy(token, Path.of(token + "0")),
+            Files.copy(token, token.resolveSibling("cluster-000000000000-metaserver-1")));
+    try {
+      Shell.run(Checkout.CURVEFS, "stop", "--data", data, "--purge").ok();
+      assertThat(data).doesNotExist();
+      assertThat(token).doesNotExist();
+      assertThat(others).allMatch(Files::exists);
+    } finally {
+      for (Path other : others) {
+        Files.deleteIfExists(other);
+      }
+    }
+  }
+
+  /** Returns the file in which the metaserver saves its token. */
+  private Path tokenFile() throws IOException {
+    ClusterKey key = new ClusterKey(DataDirectory.readKey(data.resolve("metaserver")).getKey());
+    return Keyring.ofThisUser().fileFor("cluster-" + key + "-metaserver-1");
   }
 
   /** Restores the state that release 0.9 leaves: a running store that accepts any keys. */
@@ -232,6 +257,7 @@ class QuickstartTest {
         trap 'user package/bin/curvefs stop --data home/data' EXIT
         user package/bin/curvefs quickstart --data home/data --mount forbidden 2>&1 || echo "exit $?"
         echo left: $(ls home/data) $(ls home/data/cache/mine) $(pgrep -fc "$PWD/home/data") processes
+        echo tokens: $(ls home/.config/curvefs/tokens.d | wc -l)
         user package/bin/curvefs quickstart --data home/data
         user stat -c 'owner %%u:%%g' home/curvefs
         setpriv --reuid 65534 --regid 65534 --groups 1234 chgrp 1234 home/curvefs
@@ -245,6 +271,7 @@ class QuickstartTest {
             "the mount did not start",
             "exit 1",
             "left: cache logs home/data/cache/mine 0 processes",
+            "tokens: 0",
             "warm, page cache",
             "owner 65534:65534",
             "still mounted, with group 1234",

@@ -266,7 +266,7 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
   }
 
   /** Returns the name of a server's token file among the host's default ones. */
-  static String ownTokenName(String key, ServerId server) {
+  public static String ownTokenName(String key, ServerId server) {
     return "cluster-" + key + "-metaserver-" + server;
   }
 

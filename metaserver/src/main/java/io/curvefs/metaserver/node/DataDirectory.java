@@ -477,6 +477,15 @@ public final class DataDirectory implements AutoCloseable {
   }
 
   public synchronized AuthState key() throws IOException {
+    return keyIn(identity, root);
+  }
+
+  /** Reads the key state without opening the directory. It is empty if there is none. */
+  public static AuthState readKey(Path root) throws IOException {
+    return keyIn(read(root), root);
+  }
+
+  private static AuthState keyIn(Properties identity, Path root) throws IOException {
     try {
       return AuthState.parseFrom(Base64.getDecoder().decode(identity.getProperty(KEY, "")));
     } catch (IOException | IllegalArgumentException e) {

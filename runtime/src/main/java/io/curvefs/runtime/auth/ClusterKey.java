@@ -146,6 +146,11 @@ public record ClusterKey(KeyMaterial material) {
   /** Omits the secrets, so that they never reach a log. */
   @Override
   public String toString() {
-    return HexFormat.of().formatHex(fingerprint().toByteArray(), 0, 6);
+    return shortName(fingerprint());
+  }
+
+  /** Returns how messages and file names denote the key with this fingerprint. */
+  public static String shortName(ByteString fingerprint) {
+    return HexFormat.of().formatHex(fingerprint.toByteArray(), 0, 6);
   }
 }

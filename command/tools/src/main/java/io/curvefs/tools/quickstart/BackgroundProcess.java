@@ -56,7 +56,8 @@ final class BackgroundProcess {
 
   static BackgroundProcess metaserver(QuickstartPaths paths, QuickstartSettings settings) {
     List<String> command =
-        LocalClusterArguments.metaserver(1, settings.metaPort(), paths.metaserver());
+        LocalClusterArguments.metaserver(
+            QuickstartSettings.SERVER.value(), settings.metaPort(), paths.metaserver());
     return new BackgroundProcess("metaserver", "metaserver", command, paths);
   }
 

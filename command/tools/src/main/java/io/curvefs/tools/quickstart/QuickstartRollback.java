@@ -60,6 +60,9 @@ final class QuickstartRollback {
       }
       Quickstart.removeMountPoint(paths);
       if (earlier == null) {
+        if (absent.contains(paths.metaserver())) {
+          teardown.deleteTokens();
+        }
         deleteNewFiles();
       } else {
         earlier.save(paths);

@@ -1,6 +1,7 @@
 package io.curvefs.tools.quickstart;
 
 import io.curvefs.client.control.MountTable;
+import io.curvefs.id.ServerId;
 import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.runtime.rpc.HostPort;
 import java.io.IOException;
@@ -83,4 +84,5 @@ public record QuickstartSettings(int s3Port, int metaPort, Path mount) {
 
   static final String FILE_SYSTEM = "quickstart";
   static final String BUCKET = "curvefs-data";
+  static final ServerId SERVER = new ServerId(1);
 }

@@ -1,14 +1,17 @@
 package io.curvefs.tools.quickstart;
 
+import io.curvefs.admin.cluster.MetaServerTokenFiles;
 import io.curvefs.client.mount.MountPointOperations;
 import io.curvefs.client.process.CurvefsHome;
 import io.curvefs.client.text.ByteSize;
+import io.curvefs.runtime.auth.TokenSource.Keyring;
 import io.curvefs.runtime.io.DirectoryTrees;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.DirectoryNotEmptyException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Optional;
 
 /** Stops the processes of a {@link Quickstart}, and optionally deletes its data. */
@@ -29,7 +32,7 @@ public final class QuickstartTeardown {
   /**
    * Unmounts, then stops the servers. If the mount is busy, it and the servers keep running.
    *
-   * @param purge also delete the data
+   * @param purge also delete the data and the token
    * @param home used to print the command that deletes the data
    */
   public void run(boolean purge, CurvefsHome home) throws Exception {
@@ -104,8 +107,31 @@ public final class QuickstartTeardown {
     return bytes;
   }
 
+  /**
+   * Deletes the tokens that the metaserver has saved, because a host that has any token refuses
+   * clusters without authentication. Call it before the metaserver's data is deleted.
+   */
+  void deleteTokens() throws IOException {
+    List<Path> files;
+    try {
+      files = MetaServerTokenFiles.of(QuickstartSettings.SERVER, paths.metaserver());
+    } catch (IOException e) { // damaged data must not prevent its own deletion
+      System.out.printf(
+          "The cluster key in %s is unreadable, so its token is kept: delete it from %s%n",
+          paths.metaserver(), Keyring.ofThisUser().fileFor(""));
+      return;
+    }
+    for (Path file : files) {
+      if (Files.isRegularFile(file)) {
+        Files.delete(file);
+        System.out.println("The token " + file + " is deleted");
+      }
+    }
+  }
+
   /** Deletes only the files that quickstart created, the settings file last. */
   private void purge() throws IOException {
+    deleteTokens();
     String size = ByteSize.text(bytes());
     for (Path part : paths.owned()) {
       DirectoryTrees.remove(part);
