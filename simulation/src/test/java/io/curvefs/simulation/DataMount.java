@@ -71,7 +71,7 @@ public final class DataMount {
     return withJournal(mount, Kernel.NONE, null, disk);
   }
 
-  static DataMount withJournal(
+  public static DataMount withJournal(
       SimulatedMount mount, Kernel kernel, @Nullable SharedCacheAccess shared, JournalDisk disk)
       throws IOException {
     String uuid = mount.meta().fileSystem().getUuid();

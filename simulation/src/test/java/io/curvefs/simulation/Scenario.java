@@ -3,6 +3,7 @@ package io.curvefs.simulation;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.SharedCacheAccess;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.session.LeasePeriods;
@@ -16,6 +17,7 @@ import io.curvefs.runtime.simulation.SimulatedNetwork;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.pagecache.SimulatedKernel;
+import io.curvefs.simulation.pagecache.Testbed;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -23,6 +25,7 @@ import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
@@ -33,7 +36,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * One run: a cluster, a file system and hosts that the seed chooses, and the phases of the test.
  */
-public final class Scenario {
+public final class Scenario implements Testbed {
   public static final String FILE_SYSTEM = "simulated";
 
   /** The time in which anything must finish once the faults have stopped. */
@@ -102,6 +105,7 @@ public final class Scenario {
     return simulation;
   }
 
+  @Override
   public SimulatedCluster cluster() {
     return cluster;
   }
@@ -115,7 +119,7 @@ public final class Scenario {
     return admin;
   }
 
-  /** Returns a mount without leases in the driver, which never crashes or pauses. */
+  @Override
   public SimulatedMount observer() {
     return observer;
   }
@@ -140,12 +144,11 @@ public final class Scenario {
   }
 
   /** Returns the page cache of a mount. A host may have another release of Linux after a crash. */
+  @Override
   public SimulatedKernel kernel(SimulatedMount mount) {
     return kernels.computeIfAbsent(
         mount.meta(),
-        meta ->
-            new SimulatedKernel(
-                mount.process(), simulation.chance(0.5), () -> dataMount(mount).vfs()));
+        meta -> new SimulatedKernel(mount.process(), simulation.chance(0.5), () -> vfs(mount)));
   }
 
   /** Gives a new mount a data path with write-back. */
@@ -161,6 +164,33 @@ public final class Scenario {
             cluster, FILE_SYSTEM, process, SimulatedMount.options(true, Duration.ofSeconds(15)));
     openJournal(mount, disk);
     return mount;
+  }
+
+  @Override
+  public Vfs vfs(SimulatedMount mount) {
+    return dataMount(mount).vfs();
+  }
+
+  @Override
+  public List<SimulatedMount> mounts() {
+    return hosts.stream().map(SimulatedHost::mount).flatMap(Optional::stream).toList();
+  }
+
+  @Override
+  public void allowWriteBack() {
+    if (Journals.areUsedBy(simulation.seed())) {
+      journals.enable();
+    }
+  }
+
+  @Override
+  public boolean hasWriteBack(SimulatedMount mount) {
+    return dataMount(mount).disk() != null;
+  }
+
+  @Override
+  public int lateWrites(SimulatedMount mount) {
+    return 0;
   }
 
   public Journals journals() {
@@ -181,12 +211,12 @@ public final class Scenario {
     return phase == Phase.FAULTS;
   }
 
-  /** Whether the cluster has recovered from the faults, so that a new operation must succeed. */
+  @Override
   public boolean isHealthy() {
     return phase == Phase.HEALTHY || phase == Phase.CLEAN_UP;
   }
 
-  /** Creates a workload's directory in the root. */
+  @Override
   public InodeId createDirectory(ByteString name) throws ErrorCodeException {
     Create.Builder create =
         Create.newBuilder()
@@ -211,7 +241,7 @@ public final class Scenario {
             "expected within %s: %s\n%s"
                 .formatted(LIVENESS_BOUND, expectation, simulation.describeBlockedTasks()));
       }
-      simulation.driver().pause(POLL_INTERVAL);
+      simulation.currentProcess().pause(POLL_INTERVAL);
     }
   }
 

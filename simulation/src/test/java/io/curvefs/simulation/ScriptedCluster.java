@@ -12,6 +12,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.simulation.EntryHook.Step;
 import io.curvefs.metaserver.simulation.SimulatedRaft;
+import io.curvefs.metaserver.simulation.SimulatedRaft.Uncommitted;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Create;
@@ -19,6 +20,7 @@ import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.VolumeStorage;
 import io.curvefs.runtime.simulation.SimulatedNetwork;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
@@ -51,7 +53,12 @@ public final class ScriptedCluster {
   /** A mount without leases, which the test may call directly. */
   final SimulatedMount observer;
 
-  private ScriptedCluster(Simulation simulation, int servers, int groups, LeasePeriods periods)
+  private ScriptedCluster(
+      Simulation simulation,
+      int servers,
+      int groups,
+      LeasePeriods periods,
+      CreateFsRequest.Builder storage)
       throws Exception {
     this.simulation = simulation;
     cluster =
@@ -66,31 +73,43 @@ public final class ScriptedCluster {
     until("the cluster forms", cluster::isReady);
     admin.coordinate(
         CoordinateRequest.newBuilder()
-            .setCreateFs(
-                CreateFsRequest.newBuilder()
-                    .setName(Scenario.FILE_SYSTEM)
-                    .setUuid(new UUID(1, 1).toString())
-                    .setObjectStore(SimulatedBucket.CONFIG)));
+            .setCreateFs(storage.setName(Scenario.FILE_SYSTEM).setUuid(new UUID(1, 1).toString())));
     observer = mount(simulation.driver(), false);
   }
 
   /** Starts a cluster. Must be called in the simulation's driver. */
   public static ScriptedCluster form(
       Simulation simulation, int servers, int groups, LeasePeriods periods) throws Exception {
-    return new ScriptedCluster(simulation, servers, groups, periods);
+    return new ScriptedCluster(simulation, servers, groups, periods, inBucket());
+  }
+
+  private static CreateFsRequest.Builder inBucket() {
+    return CreateFsRequest.newBuilder().setObjectStore(SimulatedBucket.CONFIG);
   }
 
   public static void run(int servers, Script script) {
     run(servers, 2, script);
   }
 
+  /** Runs a test with one server, and a file system on volumes. */
+  public static void run(VolumeStorage.Builder volumes, Script script) {
+    run(1, 2, CreateFsRequest.newBuilder().setVolumeStorage(volumes), script);
+  }
+
   static void run(int servers, int groups, Script script) {
+    run(servers, groups, inBucket(), script);
+  }
+
+  private static void run(int servers, int groups, CreateFsRequest.Builder storage, Script script) {
     try (Simulation simulation = new Simulation(1)) {
       simulation
           .driver()
           .after(SIMULATED_MAX)
           .execute(() -> simulation.fail("the test hangs\n" + simulation.describeBlockedTasks()));
-      simulation.run(() -> script.run(form(simulation, servers, groups, LeasePeriods.DEFAULT)));
+      simulation.run(
+          () ->
+              script.run(
+                  new ScriptedCluster(simulation, servers, groups, LeasePeriods.DEFAULT, storage)));
     }
   }
 
@@ -114,7 +133,10 @@ public final class ScriptedCluster {
 
   /** Mounts the file system. Unless the process is the driver, use it through {@link #start}. */
   public SimulatedMount mount(SimulatedProcess process, boolean hasLeases) throws Exception {
-    MetaOptions options = SimulatedMount.options(hasLeases, Scenario.LIVENESS_BOUND);
+    return mount(process, SimulatedMount.options(hasLeases, Scenario.LIVENESS_BOUND));
+  }
+
+  public SimulatedMount mount(SimulatedProcess process, MetaOptions options) throws Exception {
     return await(
         start(
             process,
@@ -146,6 +168,11 @@ public final class ScriptedCluster {
       }
     }
     assertThat(raft.leader(group)).isNotEqualTo(Optional.of(leader));
+  }
+
+  /** Ends the term of the leader of an inode's group. */
+  public void deposeLeaderOf(InodeId inode) throws ErrorCodeException {
+    assertThat(raft.depose(observer.meta().groupOf(inode), Uncommitted.LOST)).isTrue();
   }
 
   /** Shuts all servers down, and starts them again a second later. */

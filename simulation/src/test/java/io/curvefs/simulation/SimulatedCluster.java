@@ -160,6 +160,10 @@ public final class SimulatedCluster {
     return raft.rows(group);
   }
 
+  public LeasePeriods periods() {
+    return config.periods();
+  }
+
   public Simulation simulation() {
     return simulation;
   }

@@ -26,7 +26,9 @@ public record SimulatedMount(
     NamespaceClient namespace,
     ObjectStore store,
     AdminClient admin,
-    MeterRegistry registry) {
+    MeterRegistry registry,
+    MetaOptions options,
+    MountTraffic traffic) {
   private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(30);
 
   /** Returns the default options of a mount, which guarantee close-to-open consistency. */
@@ -80,6 +82,7 @@ public record SimulatedMount(
       MountState state)
       throws ErrorCodeException {
     MeterRegistry registry = SimulatedMeters.newRegistry(process);
+    MountTraffic traffic = new MountTraffic(network, process.simulation());
     MetaClient meta =
         MetaClient.connect(
             cluster.addresses(),
@@ -88,7 +91,7 @@ public record SimulatedMount(
             options,
             CONNECT_TIMEOUT,
             process,
-            network,
+            traffic,
             registry,
             state);
     return new SimulatedMount(
@@ -97,7 +100,9 @@ public record SimulatedMount(
         new NamespaceClient(meta, options),
         cluster.bucket().open(process),
         new AdminClient(cluster, process),
-        registry);
+        registry,
+        options,
+        traffic);
   }
 
   /** Returns how many requests of these operations were sent to the metaservers. */

@@ -1,5 +1,6 @@
 package io.curvefs.runtime.simulation;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.ConnectionAcceptor;
 import io.curvefs.runtime.rpc.HostPort;
@@ -41,6 +42,7 @@ public final class SimulatedNetwork {
   private final Map<HostPort, SimulatedListener> listeners = new HashMap<>();
   private final Set<Link> blocked = new HashSet<>();
   private final Map<String, Duration> distances = new HashMap<>();
+  private final Map<String, Long> disturbedUntil = new HashMap<>();
   private Faults faults = Faults.NONE;
 
   public SimulatedNetwork(Simulation simulation) {
@@ -115,12 +117,14 @@ public final class SimulatedNetwork {
       to.startAfter(LATENCY_NANOS_MIN, delivery);
     } else if (!canReach(from.name(), to.name())) {
       simulation.count("network.partitioned");
+      disturb(from, to, Duration.ZERO);
     } else if (simulation.chance(faults.loss())) {
       simulation.count("network.lost");
+      disturb(from, to, Duration.ZERO);
       simulation.trace(() -> "the message to " + to + " is lost");
     } else if (simulation.chance(faults.delay())) {
       simulation.count("network.late");
-      deliverLate(to, delivery);
+      disturb(from, to, deliverLate(to, delivery));
     } else {
       int roundTrip =
           (int)
@@ -143,10 +147,23 @@ public final class SimulatedNetwork {
     }
   }
 
-  private void deliverLate(SimulatedProcess to, Runnable delivery) {
+  /** Whether a message from or to a host was dropped, or was overdue, since a true time. */
+  public boolean wasDisturbedSince(String host, long nanos) {
+    return disturbedUntil.getOrDefault(host, Long.MIN_VALUE) >= nanos;
+  }
+
+  private void disturb(SimulatedProcess from, SimulatedProcess to, Duration duration) {
+    long end = simulation.nanos() + duration.toNanos();
+    disturbedUntil.merge(from.name(), end, Math::max);
+    disturbedUntil.merge(to.name(), end, Math::max);
+  }
+
+  @CanIgnoreReturnValue
+  private Duration deliverLate(SimulatedProcess to, Runnable delivery) {
     Duration delay = simulation.between(Duration.ofMillis(2), faults.delayMax());
     simulation.trace(() -> "the message to " + to + ", or a copy, arrives after " + delay);
     to.startAfter(delay.toNanos(), delivery);
+    return delay;
   }
 
   @Nullable SimulatedListener listener(HostPort address) {

@@ -43,6 +43,7 @@ public final class SimulatedProcess implements Scheduler {
   private Duration wallClockOffset = Duration.ZERO;
   private boolean isAlive = true;
   private boolean isSuspended;
+  private long resumedAt = Long.MIN_VALUE;
 
   SimulatedProcess(
       Simulation simulation,
@@ -77,6 +78,11 @@ public final class SimulatedProcess implements Scheduler {
     return isAlive;
   }
 
+  /** Whether the process is suspended, or has been since a true time. */
+  public boolean wasSuspendedSince(long nanos) {
+    return isSuspended || resumedAt >= nanos;
+  }
+
   public boolean isSuspended() {
     return isSuspended;
   }
@@ -108,6 +114,9 @@ public final class SimulatedProcess implements Scheduler {
   }
 
   public void resume() {
+    if (isSuspended) {
+      resumedAt = loop.now();
+    }
     isSuspended = false;
     long timerDelay = loop.jitter();
     for (Event event : deferred) {

@@ -99,7 +99,9 @@ class AppendedPageTest {
         mount.namespace(),
         new SlowUplink(mount.store(), mount.process(), () -> UPLOAD),
         mount.admin(),
-        mount.registry());
+        mount.registry(),
+        mount.options(),
+        mount.traffic());
   }
 
   private Vfs receiveRequest() {

@@ -1,13 +1,16 @@
 package io.curvefs.simulation.pagecache;
 
+import static io.curvefs.simulation.pagecache.KernelInode.PAGE;
+
 import io.curvefs.id.InodeId;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.stream.IntStream;
 
 /**
  * The versions of a file with one writer at a time. A reader may get each byte, and the length,
- * from the version that was acknowledged at its open or from a later one.
+ * from the oldest version that it is allowed or from a later one.
  */
 final class FileHistory {
   final InodeId inode;
@@ -17,6 +20,10 @@ final class FileHistory {
 
   FileHistory(InodeId inode) {
     this.inode = inode;
+  }
+
+  int latest() {
+    return versions.size() - 1;
   }
 
   int length() {
@@ -41,14 +48,28 @@ final class FileHistory {
     return acknowledged;
   }
 
-  int lengthOf(int version) {
-    return versions.get(version).length;
+  /** Like {@link #check}, but a mapping has zeros from the end of the file to that of its page. */
+  void checkMapped(String call, int oldest, int offset, int count, byte[] loaded) {
+    int shortest = lengthsFrom(oldest).min().orElseThrow();
+    int pagesEnd = (lengthsFrom(oldest).max().orElseThrow() + PAGE - 1) / PAGE * PAGE;
+    int kept = loaded.length;
+    while (kept > 0
+        && offset + kept > shortest
+        && offset + kept <= pagesEnd
+        && loaded[kept - 1] == 0) {
+      kept--;
+    }
+    check(call, oldest, offset, count, Arrays.copyOf(loaded, kept));
   }
 
-  /** Checks the result of a read of so many bytes, by a program that opened at a version. */
-  void check(String call, int atOpen, int offset, int count, byte[] read) {
-    List<byte[]> allowed = versions.subList(atOpen, versions.size());
-    int shortest = allowed.stream().mapToInt(version -> version.length).min().orElseThrow();
+  private IntStream lengthsFrom(int oldest) {
+    return versions.stream().skip(oldest).mapToInt(version -> version.length);
+  }
+
+  /** Checks the result of a read of so many bytes. */
+  void check(String call, int oldest, int offset, int count, byte[] read) {
+    List<byte[]> allowed = versions.subList(oldest, versions.size());
+    int shortest = lengthsFrom(oldest).min().orElseThrow();
     if (read.length < Math.min(count, shortest - offset)) {
       throw new AssertionError(
           "%s of inode %s ends at %d, before its length of %d"
@@ -59,7 +80,7 @@ final class FileHistory {
       if (!has(allowed, offset + i, read[i]) && (read[i] != 0 || offset + i < paddedFrom)) {
         throw new AssertionError(
             "%s of inode %s returns %d at offset %d, which none of the versions %d to %d has"
-                .formatted(call, inode, read[i], offset + i, atOpen, versions.size() - 1));
+                .formatted(call, inode, read[i], offset + i, oldest, versions.size() - 1));
       }
     }
   }

@@ -3,27 +3,25 @@ package io.curvefs.simulation.pagecache;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.pagecache.PageCacheContract.Flags;
+import io.curvefs.client.vfs.HandleOperations;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.DataMount;
-import io.curvefs.simulation.Journals;
 import io.curvefs.simulation.Scenario;
-import io.curvefs.simulation.SimulatedHost;
 import io.curvefs.simulation.SimulatedMount;
 import io.curvefs.simulation.SplitChecker;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
 
 /**
  * The programs of a workload, and their directory. An actor starts several on different hosts at
  * once, because the steps of actors are too far apart to race in a kernel.
  */
 final class Programs {
-  private final Scenario scenario;
+  private final Testbed testbed;
   private final Simulation simulation;
   private final ByteString home;
   private final List<SimulatedProcess> running = new ArrayList<>();
@@ -36,37 +34,38 @@ final class Programs {
     void run(SimulatedMount host) throws IOException;
   }
 
-  Programs(Scenario scenario, String home) {
-    this.scenario = scenario;
-    this.simulation = scenario.simulation();
+  Programs(Testbed testbed, String home) {
+    this.testbed = testbed;
+    this.simulation = testbed.cluster().simulation();
     this.home = ByteString.copyFromUtf8(home);
   }
 
   void setUp() throws IOException {
-    directory = scenario.createDirectory(home);
-    if (Journals.areUsedBy(simulation.seed())) {
-      scenario.journals().enable();
-    }
+    directory = testbed.createDirectory(home);
+    testbed.allowWriteBack();
   }
 
   InodeId createFile(SimulatedMount host) throws IOException {
-    DataMount mount = scenario.dataMount(host);
-    return mount.create(directory, ByteString.copyFromUtf8("file" + files++), new byte[0]);
+    HandleOperations handles = testbed.vfs(host).handles();
+    ByteString name = ByteString.copyFromUtf8("file" + files++);
+    long handle = handles.createOpen(DataMount.CALLER, directory, name, 0644).handle();
+    InodeId inode = handles.inodeOf(handle);
+    handles.release(handle);
+    return inode;
   }
 
   Descriptor open(SimulatedMount host, InodeId file, Flags flags) throws IOException {
-    SimulatedKernel kernel = scenario.kernel(host);
+    SimulatedKernel kernel = testbed.kernel(host);
     kernel.addMemoryPressure();
     return kernel.open(file, flags, simulation.chance(0.5));
   }
 
-  /** Returns the hosts that are mounted now. */
-  List<SimulatedMount> hosts() {
-    return scenario.hosts().stream().map(SimulatedHost::mount).flatMap(Optional::stream).toList();
+  boolean areRunningOn(SimulatedMount host) {
+    return running.contains(host.process());
   }
 
   void run(SimulatedMount host, Program program) throws IOException {
-    boolean mustSucceed = scenario.isHealthy();
+    boolean mustSucceed = testbed.isHealthy();
     try {
       program.run(host);
     } catch (IOException e) {
@@ -80,7 +79,7 @@ final class Programs {
 
   /** Starts a program in the background on some of the hosts. */
   void startOnHosts(double share, Program program) {
-    for (SimulatedMount host : hosts()) {
+    for (SimulatedMount host : testbed.mounts()) {
       if (simulation.chance(share)) {
         running.add(host.process());
         host.process()
@@ -105,11 +104,14 @@ final class Programs {
 
   /** It is a violation if a request waits for ever. */
   void awaitAll() throws Exception {
-    scenario.await("all programs end", () -> running.stream().noneMatch(SimulatedProcess::isAlive));
+    Scenario.await(
+        simulation,
+        "all programs end",
+        () -> running.stream().noneMatch(SimulatedProcess::isAlive));
   }
 
   void cleanUp() throws IOException {
-    NamespaceClient namespace = scenario.observer().namespace();
+    NamespaceClient namespace = testbed.observer().namespace();
     ByteString after = ByteString.EMPTY;
     while (after != null) {
       var page = namespace.listWithAttributes(directory, after);

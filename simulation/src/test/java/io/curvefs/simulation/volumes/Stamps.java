@@ -4,14 +4,17 @@ import java.nio.ByteBuffer;
 import java.util.Arrays;
 
 /**
- * The content of files and of the volume. A sector starts with a stamp that names the write which
+ * The content of a {@link StampedFile}. A sector starts with a stamp that names the write which
  * produced it, and the rest of it is ignored.
  */
 final class Stamps {
   static final int SECTOR_BYTES = 1024;
   static final long HOLE = 0;
-  static final long DISCARDED = -1;
-  static final long NEVER_WRITTEN = -2;
+
+  /** The values of all bytes of a sector without data. */
+  static final byte DISCARDED = -1;
+
+  static final byte NEVER_WRITTEN = -2;
 
   private Stamps() {}
 

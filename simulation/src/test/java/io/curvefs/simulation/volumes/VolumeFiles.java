@@ -4,8 +4,6 @@ import com.google.protobuf.ByteString;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.proto.Create;
-import io.curvefs.proto.FileType;
 import io.curvefs.runtime.simulation.Simulation;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -44,13 +42,8 @@ final class VolumeFiles {
   }
 
   void createDirectory(VolumeMount mount) throws ErrorCodeException {
-    Create.Builder create =
-        Create.newBuilder()
-            .setParent(InodeId.ROOT.value())
-            .setName(ByteString.copyFromUtf8("directory" + directories.size()))
-            .setType(FileType.DIRECTORY)
-            .setMode(0777);
-    directories.add(mount.namespace.mutator().create(create).id());
+    directories.add(
+        mount.createDirectory(ByteString.copyFromUtf8("directory" + directories.size())));
   }
 
   /** Returns a file that is not created yet, and that no step uses. */

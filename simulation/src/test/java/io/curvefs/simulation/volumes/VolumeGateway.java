@@ -31,7 +31,7 @@ final class VolumeGateway {
 
   private final Simulation simulation;
   private final String host;
-  private final long[] volume;
+  private final byte[] volume;
   private final Set<Command> queue = new LinkedHashSet<>();
 
   /** Whether the sender of a queued command gets its late reply. */
@@ -42,9 +42,9 @@ final class VolumeGateway {
   private int queuedWrites;
 
   /**
-   * @param volume the stamps of the device, which all hosts share
+   * @param volume the bytes of the device, which all hosts share
    */
-  VolumeGateway(Simulation simulation, String host, long[] volume) {
+  VolumeGateway(Simulation simulation, String host, byte[] volume) {
     this.simulation = simulation;
     this.host = host;
     this.volume = volume;
@@ -53,39 +53,40 @@ final class VolumeGateway {
 
   private final class Command {
     private final int first;
-    private final long[] stamps;
+    private final byte[] bytes;
+    private final boolean isDiscard;
     private boolean hasArrived;
 
-    Command(long offset, long[] stamps) {
-      this.first = Stamps.sectors(offset);
-      this.stamps = stamps;
-    }
-
-    boolean isDiscard() {
-      return stamps[0] == Stamps.DISCARDED;
+    Command(long offset, byte[] bytes, boolean isDiscard) {
+      this.first = Math.toIntExact(offset);
+      this.bytes = bytes;
+      this.isDiscard = isDiscard;
     }
 
     void execute(String how) {
       trace(how);
-      System.arraycopy(stamps, 0, volume, first, stamps.length);
+      System.arraycopy(bytes, 0, volume, first, bytes.length);
     }
 
     void arriveLate() {
       if (queue.remove(this)) {
-        simulation.count(isDiscard() ? "volumes.late-discard" : "volumes.late-write");
+        simulation.count(isDiscard ? "volumes.late-discard" : "volumes.late-write");
         execute("arrives late");
         hasArrived = true;
       }
     }
 
     void trace(String event) {
-      int perBlock = Stamps.sectors(VolumeLayout.BLOCK_BYTES);
-      int block = (first - Stamps.sectors(VolumeLayout.HEADER_BYTES)) / perBlock;
+      long block = (first - VolumeLayout.HEADER_BYTES) / VolumeLayout.BLOCK_BYTES;
       simulation.trace(
           () ->
               "VOLUME blocks %d+%d from %s: %s %s"
                   .formatted(
-                      block, stamps.length / perBlock, host, Stamps.describe(stamps[0]), event));
+                      block,
+                      bytes.length / VolumeLayout.BLOCK_BYTES,
+                      host,
+                      Stamps.describe(ByteBuffer.wrap(bytes).getLong()),
+                      event));
     }
   }
 
@@ -138,7 +139,7 @@ final class VolumeGateway {
 
     @Override
     public long size() {
-      return (long) volume.length * Stamps.SECTOR_BYTES;
+      return volume.length;
     }
 
     @Override
@@ -149,7 +150,7 @@ final class VolumeGateway {
     @Override
     public void read(ByteBuffer into, long offset) {
       travel();
-      Stamps.write(volume, Stamps.sectors(offset), into);
+      into.put(into.position(), volume, Math.toIntExact(offset), into.remaining());
     }
 
     @Override
@@ -160,7 +161,9 @@ final class VolumeGateway {
     @Override
     public void write(ByteBuffer from, long offset, UnansweredWriteListener listener)
         throws IOException {
-      send(new Command(offset, Stamps.read(from)), listener);
+      byte[] bytes = new byte[from.remaining()];
+      from.get(from.position(), bytes);
+      send(new Command(offset, bytes, false), listener);
     }
 
     @Override
@@ -171,15 +174,15 @@ final class VolumeGateway {
     @Override
     public boolean discard(long offset, long length, UnansweredWriteListener listener)
         throws IOException {
-      long[] stamps = new long[Stamps.sectors(length)];
-      Arrays.fill(stamps, Stamps.DISCARDED);
-      send(new Command(offset, stamps), listener);
+      byte[] bytes = new byte[Math.toIntExact(length)];
+      Arrays.fill(bytes, Stamps.DISCARDED);
+      send(new Command(offset, bytes, true), listener);
       return true;
     }
 
     private void send(Command command, UnansweredWriteListener listener) throws IOException {
       travel(); // a process that is suspended here sends its command late, without any stall
-      boolean stallsAlone = stallsDiscards && command.isDiscard() && simulation.chance(0.5);
+      boolean stallsAlone = stallsDiscards && command.isDiscard && simulation.chance(0.5);
       if (simulation.nanos() >= stalledUntil && !stallsAlone) {
         command.execute("arrives");
         return;
@@ -189,7 +192,7 @@ final class VolumeGateway {
       simulation.count("volumes.queued." + outcome);
       command.trace("is queued, " + outcome);
       queue.add(command);
-      queuedWrites += command.isDiscard() ? 0 : 1;
+      queuedWrites += command.isDiscard ? 0 : 1;
       simulation
           .driver()
           .after(simulation.between(timeout, DELAY_MAX))

@@ -7,10 +7,14 @@ import io.curvefs.simulation.Machine;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedCluster;
 import io.curvefs.simulation.SimulatedMount;
+import io.curvefs.simulation.Workload;
+import io.curvefs.simulation.pagecache.PageCacheWorkload;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.stream.Stream;
 
 /** A machine that works on the files. A crash ends only its mount, and its gateway continues. */
 final class VolumeHost extends Machine {
@@ -20,6 +24,8 @@ final class VolumeHost extends Machine {
   private final Simulation simulation;
   private final SimulatedCluster cluster;
   private final VolumeFiles files;
+  private final VolumeTestbed testbed;
+  private final PageCacheWorkload shared;
   private final MetaOptions options;
   private int boot;
   private int mountsInThisBoot;
@@ -30,10 +36,17 @@ final class VolumeHost extends Machine {
   /** Completes with the downtime when the current mount is to end. */
   private CompletableFuture<Duration> unmount = new CompletableFuture<>();
 
-  VolumeHost(SimulatedCluster cluster, String name, long[] volume, VolumeFiles files) {
-    super(cluster.simulation(), name);
+  VolumeHost(
+      VolumeTestbed testbed,
+      String name,
+      byte[] volume,
+      VolumeFiles files,
+      PageCacheWorkload shared) {
+    super(testbed.cluster().simulation(), name);
+    this.cluster = testbed.cluster();
     this.simulation = cluster.simulation();
-    this.cluster = cluster;
+    this.testbed = testbed;
+    this.shared = shared;
     this.files = files;
     gateway = new VolumeGateway(simulation, name, volume);
     options =
@@ -49,7 +62,7 @@ final class VolumeHost extends Machine {
   }
 
   @Override
-  protected void boot(SimulatedProcess started) {
+  protected void boot(SimulatedProcess started) throws Exception {
     started.onKill(() -> isIdle = false);
     unmount = new CompletableFuture<>();
     mountsInThisBoot++;
@@ -68,21 +81,23 @@ final class VolumeHost extends Machine {
       crash(Duration.ofSeconds(1));
       return;
     }
-    Stream.generate(() -> started.spawn(() -> work(mount)))
-        .limit(THREADS)
-        .toList()
-        .forEach(started::join);
+    testbed.add(mount);
+    List<Workload.Actor> actors = new ArrayList<>(shared.actors(mount.mount));
+    actors.addAll(Collections.nCopies(THREADS, () -> files.step(mount)));
+    actors.stream().map(actor -> started.spawn(() -> work(actor))).toList().forEach(started::join);
     isIdle = !unmount.isDone();
     Duration downtime = started.join(unmount);
+    testbed.withdraw(mount);
+    Scenario.await(simulation, "the programs end", () -> !shared.isUsing(mount.mount));
     mount.unmount();
     simulation.count("volumes.unmount");
     crash(downtime);
   }
 
-  private void work(VolumeMount mount) {
+  private void work(Workload.Actor actor) throws Exception {
     while (hasWork && !unmount.isDone()) {
       try {
-        files.step(mount);
+        actor.step();
       } catch (IOException e) {
         simulation.trace(() -> "FILE operation fails: " + e);
         simulation.count("volumes.failed");

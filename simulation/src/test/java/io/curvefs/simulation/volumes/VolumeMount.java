@@ -1,5 +1,6 @@
 package io.curvefs.simulation.volumes;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.object.FileBlockLister;
 import io.curvefs.client.file.volume.HostIdentity;
@@ -7,15 +8,18 @@ import io.curvefs.client.file.volume.VolumeFileIoProvider;
 import io.curvefs.client.file.volume.VolumeMeters;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
-import io.curvefs.client.pagecache.Kernel;
 import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.vfs.Vfs;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.Create;
+import io.curvefs.proto.FileType;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.DataMount;
 import io.curvefs.simulation.SimulatedMount;
 import io.curvefs.simulation.UncachedBlockReader;
+import io.curvefs.simulation.pagecache.SimulatedKernel;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -23,10 +27,12 @@ import java.util.List;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
-/** A mount's real code for file data on volumes, without read-ahead or a kernel. */
+/** A mount's real code for file data on volumes, without read-ahead. */
 final class VolumeMount {
   private static final Duration COMMIT_AGE = Duration.ofSeconds(2);
 
+  final SimulatedMount mount;
+  final SimulatedKernel kernel;
   final VolumeGateway gateway;
   final NamespaceClient namespace;
   final MetaClient meta;
@@ -45,13 +51,15 @@ final class VolumeMount {
       int boot,
       @Nullable Map<SliceBlockId, ByteBuffer> cache)
       throws IOException {
+    this.mount = mount;
     this.gateway = gateway;
     this.cache = cache;
     this.simulation = simulation;
     namespace = mount.namespace();
     meta = mount.meta();
     SimulatedProcess process = mount.process();
-    PageCache kernelCache = new PageCache(Kernel.NONE, process, 10_000);
+    kernel = new SimulatedKernel(process, simulation.chance(0.5), this::vfs);
+    PageCache kernelCache = new PageCache(kernel, process, 10_000);
     data =
         new VolumeFileIoProvider(
             namespace,
@@ -70,6 +78,10 @@ final class VolumeMount {
     data.openVolume(1);
     data.startMaintenance(false);
     vfs = DataMount.newVfs(mount, data, kernelCache);
+  }
+
+  private Vfs vfs() {
+    return vfs;
   }
 
   private ByteBuffer cached(SliceBlockId id) throws IOException {
@@ -92,6 +104,16 @@ final class VolumeMount {
       meta.scheduler().pause(queued);
       var unused = cached(id);
     }
+  }
+
+  InodeId createDirectory(ByteString name) throws ErrorCodeException {
+    Create.Builder create =
+        Create.newBuilder()
+            .setParent(InodeId.ROOT.value())
+            .setName(name)
+            .setType(FileType.DIRECTORY)
+            .setMode(0777);
+    return namespace.mutator().create(create).id();
   }
 
   void unmount() {

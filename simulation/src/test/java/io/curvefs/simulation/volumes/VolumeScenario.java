@@ -12,7 +12,6 @@ import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
-import io.curvefs.proto.Volume;
 import io.curvefs.proto.VolumeStorage;
 import io.curvefs.proto.WriteIntent;
 import io.curvefs.runtime.simulation.SimulatedNetwork;
@@ -26,12 +25,11 @@ import io.curvefs.simulation.SimulatedBucket;
 import io.curvefs.simulation.SimulatedCluster;
 import io.curvefs.simulation.SimulatedMount;
 import io.curvefs.simulation.SplitChecker;
+import io.curvefs.simulation.pagecache.PageCacheWorkload;
 import io.curvefs.space.BlockRange;
-import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -47,10 +45,12 @@ import java.util.random.RandomGenerator;
  *   <li>A dead host does not keep the blocks of a file that it never wrote.
  *   <li>Every allocated block has one owner.
  *   <li>All space returns once each host has had its replies, has rebooted or was fenced.
+ *   <li>Those of {@link PageCacheWorkload}, which runs on other files.
  * </ul>
  */
 public final class VolumeScenario {
   private static final int DIRECTORIES = 3;
+  private static final int HEALTHY_STEPS = 2;
   private static final int FILLER_SECTORS = 1024;
   private static final Duration SECOND = Duration.ofSeconds(1);
 
@@ -60,13 +60,15 @@ public final class VolumeScenario {
   private final SimulatedCluster cluster;
   private final AdminClient admin;
   private final int blocks;
-  private final long[] volume;
+  private final byte[] volume;
   private final VolumeFiles files;
   private final List<VolumeHost> hosts = new ArrayList<>();
 
   /** A mount in the driver, whose gateway never stalls. */
   private VolumeMount observer;
 
+  private VolumeTestbed testbed;
+  private PageCacheWorkload shared;
   private int fileSystem;
   private boolean hasFaults = true;
 
@@ -91,10 +93,7 @@ public final class VolumeScenario {
             simulation, new SimulatedNetwork(simulation), new SimulatedBucket(simulation), config);
     admin = new AdminClient(cluster, driver);
     blocks = random.nextInt(1024, 6144);
-    volume =
-        new long
-            [Stamps.sectors(VolumeLayout.HEADER_BYTES + (long) blocks * VolumeLayout.BLOCK_BYTES)];
-    Arrays.fill(volume, Stamps.NEVER_WRITTEN);
+    volume = ScriptedVolume.newBytes(blocks);
     files = new VolumeFiles(simulation);
   }
 
@@ -104,8 +103,12 @@ public final class VolumeScenario {
     StampedFile unrelated = files.newFile();
     unrelated.create(observer);
     unrelated.write(observer, 0, 64, Duration.ZERO);
+    testbed = new VolumeTestbed(cluster, observer);
+    shared = new PageCacheWorkload(testbed);
+    shared.setUp();
     runFaults();
     recoverWithoutOneHost();
+    checkSharedFiles();
 
     simulation.trace(() -> "PHASE CHECKS");
     new SplitChecker(cluster).awaitSettled();
@@ -127,18 +130,8 @@ public final class VolumeScenario {
   private void createFileSystem() throws Exception {
     cluster.servers().forEach(Machine::start);
     Scenario.await(simulation, "the cluster forms", cluster::isReady);
-    Volume.Builder only =
-        Volume.newBuilder()
-            .setNumber(1)
-            .setUri("file:/simulated")
-            .setUuid(newUuid())
-            .setPoolSet("default")
-            .setBlocks(blocks);
     VolumeStorage.Builder storage =
-        VolumeStorage.newBuilder()
-            .setPoolSet("default")
-            .setQuarantineSeconds(random.nextInt(4, 12))
-            .addVolumes(only);
+        ScriptedVolume.storage(newUuid(), blocks).setQuarantineSeconds(random.nextInt(4, 12));
     admin.coordinate(
         CoordinateRequest.newBuilder()
             .setCreateFs(
@@ -170,7 +163,7 @@ public final class VolumeScenario {
     simulation.trace(() -> "PHASE FAULTS");
     int hostCount = random.nextInt(2, 4);
     for (int i = 1; i <= hostCount; i++) {
-      hosts.add(new VolumeHost(cluster, "host" + i, volume, files));
+      hosts.add(new VolumeHost(testbed, "host" + i, volume, files, shared));
     }
     hosts.forEach(host -> host.gateway.setStallsDiscards(simulation.chance(0.5)));
     hosts.forEach(Machine::start);
@@ -245,6 +238,18 @@ public final class VolumeScenario {
     Scenario.await(simulation, "all servers are ready", cluster::isReady);
     Scenario.await(
         simulation, "all operations end", () -> survivors.stream().allMatch(VolumeHost::isIdle));
+  }
+
+  private void checkSharedFiles() throws Exception {
+    hosts.forEach(host -> host.gateway.stallFor(Duration.ZERO));
+    testbed.markHealthy();
+    for (int i = 0; i < HEALTHY_STEPS; i++) {
+      for (SimulatedMount mount : testbed.mounts()) {
+        shared.actors(mount).forEach(actor -> driver.join(mount.process().spawn(actor::step)));
+      }
+    }
+    shared.check();
+    shared.cleanUp();
   }
 
   private void checkDeallocation(StampedFile unrelated) throws Exception {

@@ -1,0 +1,237 @@
+package io.curvefs.simulation.pagecache;
+
+import static io.curvefs.simulation.pagecache.KernelInode.PAGE;
+import static io.curvefs.simulation.pagecache.ScriptedHosts.LEASE;
+import static io.curvefs.simulation.pagecache.ScriptedHosts.filled;
+import static io.curvefs.simulation.pagecache.ScriptedHosts.writeAndSync;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.pagecache.PageCacheContract.Flags;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.KeepOpenRequest;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.runtime.simulation.SimulatedProcess;
+import io.curvefs.simulation.pagecache.ScriptedHosts.Host;
+import io.curvefs.simulation.pagecache.ScriptedHosts.Storage;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** An open file follows another host's changes at awkward moments. All times are simulated. */
+@Tag("extended")
+class OpenFileFollowsTest {
+  private static final Duration PROMPTLY = Duration.ofSeconds(1);
+  private static final Duration A_FEW_SECONDS = Duration.ofSeconds(4);
+
+  @Test
+  void a_dead_watcher_of_several_files_delays_the_writer_once_for_a_lease() {
+    ScriptedHosts.run(
+        hosts -> {
+          Host writer = hosts.add();
+          Host reader = hosts.add();
+          List<Descriptor> files = new ArrayList<>();
+          for (int i = 0; i < 3; i++) {
+            InodeId inode = hosts.cluster.create(InodeId.ROOT, "file" + i, FileType.REGULAR);
+            files.add(writer.open(inode, Flags.O_RDWR));
+            writeAndSync(files.get(i), 0, filled(1, PAGE));
+            hosts.openAndRead(reader, inode);
+          }
+          hosts.settle();
+          reader.mount().process().kill();
+
+          assertThat(hosts.timeOf(() -> writeAndSync(files.get(0), 0, filled(2, 10))))
+              .isBetween(LEASE.minusSeconds(3), LEASE.plusSeconds(2));
+          for (Descriptor file : files) {
+            assertThat(hosts.timeOf(() -> writeAndSync(file, 0, filled(3, 10))))
+                .isLessThan(PROMPTLY);
+          }
+        });
+  }
+
+  /** The longer pause also ends the session. */
+  @ParameterizedTest
+  @ValueSource(ints = {0, 30})
+  void a_paused_mount_answers_nothing_stale_when_it_resumes(int furtherSeconds) {
+    ScriptedHosts.run(
+        hosts -> {
+          Descriptor written = hosts.fill(hosts.add(), 64);
+          Host reader = hosts.add();
+          Descriptor read = hosts.openAndRead(reader, hosts.file);
+          hosts.settle();
+          reader.mount().process().suspend();
+          writeAndSync(written, 0, filled(2, PAGE));
+          writeAndSync(written, 63L * PAGE, filled(2, 2 * PAGE));
+          hosts.cluster.pause(Duration.ofSeconds(furtherSeconds));
+          CompletableFuture<Boolean> answered = new CompletableFuture<>();
+          reader.mount().traffic().holdResponses(KeepOpenRequest.class::isInstance, answered);
+          hosts.cluster.simulation.driver().completeOnTimeout(answered, true, PROMPTLY);
+          reader.mount().process().resume();
+
+          assertThat(
+                  reader.kernel().requests().read(hosts.file, read.handle, 63L * PAGE, PAGE, false))
+              .isEqualTo(filled(2, PAGE));
+          assertThat(reader.kernel().requests().getattr(hosts.file)).isEqualTo(65L * PAGE);
+          assertThat(read.pread(0, PAGE)).isEqualTo(filled(2, PAGE));
+        });
+  }
+
+  @Test
+  void a_notice_that_overtakes_the_response_to_an_open_is_not_lost() {
+    ScriptedHosts.run(
+        hosts -> {
+          Host reader = hosts.add();
+          Descriptor written = hosts.fill(hosts.add(), 1);
+          hosts.openAndRead(reader, hosts.file).close();
+          hosts.settle();
+          written.ftruncate(PAGE + 1); // ends the reader's lease, so that its open is a request
+          CompletableFuture<Boolean> synced = new CompletableFuture<>();
+          reader.mount().traffic().holdResponses(ReadRequest.class::isInstance, synced);
+          CompletableFuture<Descriptor> opened =
+              hosts.cluster.start(
+                  reader.mount().process(),
+                  () -> {
+                    FuseRequests.Opened open =
+                        reader.kernel().requests().open(hosts.file, Flags.O_RDONLY, 1);
+                    KernelInode inode = reader.kernel().inode(hosts.file);
+                    if (!open.reply().keepPages()) {
+                      inode.dropPages(0, Long.MAX_VALUE);
+                    }
+                    return new Descriptor(
+                        reader.kernel(),
+                        inode,
+                        Flags.O_RDONLY,
+                        open.handle(),
+                        open.reply().isDirect());
+                  });
+          hosts.cluster.pause(Duration.ofMillis(200));
+          int notices = reader.notices();
+
+          writeAndSync(written, 0, filled(2, 2 * PAGE));
+          assertThat(reader.notices() - notices).isEqualTo(1);
+          assertThat(opened).isNotDone();
+          synced.complete(true);
+
+          Descriptor read = hosts.cluster.await(opened);
+          assertThat(read.sendfile(0, 3 * PAGE)).isEqualTo(filled(2, 2 * PAGE));
+          writeAndSync(written, 0, filled(3, 3 * PAGE));
+          assertThat(read.sendfile(0, 4 * PAGE)).isEqualTo(filled(3, 3 * PAGE));
+        });
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void a_background_commit_reaches_an_open_mapping(Storage storage) {
+    ScriptedHosts.run(
+        storage,
+        false,
+        hosts -> {
+          Host writer = hosts.add();
+          Descriptor written = hosts.fill(writer, 1);
+          Descriptor.Mapping header = hosts.openAndRead(hosts.add(), hosts.file).mmap();
+          hosts.settle();
+          NamespaceClient observer = hosts.add().mount().namespace();
+          long version = observer.freshAttributes(hosts.file).dataVersion();
+
+          written.pwrite(0, filled(2, 10));
+          hosts.cluster.until(
+              "the write is committed",
+              () -> observer.freshAttributes(hosts.file).dataVersion() > version);
+          hosts.cluster.pause(PROMPTLY);
+
+          assertThat(header.load(0, 10)).isEqualTo(filled(2, 10));
+        });
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "BUCKET, false",
+    "BUCKET, true",
+    "WRITE_BACK, false",
+    "WRITE_BACK, true",
+    "VOLUME, false"
+  })
+  void two_hosts_that_sync_one_mapped_file_at_once_both_return(Storage storage, boolean isOld) {
+    ScriptedHosts.run(
+        storage,
+        isOld,
+        hosts -> {
+          List<Descriptor.Mapping> mappings = new ArrayList<>();
+          List<Descriptor> files = openOnTwoHosts(hosts, mappings);
+          for (int round = 2; round < 7; round++) {
+            mappings.get(0).store(0, filled(round, PAGE));
+            mappings.get(1).store(PAGE, filled(round, PAGE));
+
+            assertThat(timeOfBoth(hosts, files, Descriptor::fsync)).isLessThan(A_FEW_SECONDS);
+            for (Descriptor.Mapping mapping : mappings) {
+              assertThat(mapping.load(0, 2 * PAGE)).isEqualTo(filled(round, 2 * PAGE));
+            }
+          }
+        });
+  }
+
+  /** Each host has a dirty page that the other's truncation makes it drop. */
+  @ParameterizedTest
+  @CsvSource({"BUCKET, false", "BUCKET, true", "WRITE_BACK, false", "VOLUME, false"})
+  void two_hosts_that_truncate_one_mapped_file_at_once_both_return(Storage storage, boolean isOld) {
+    ScriptedHosts.run(
+        storage,
+        isOld,
+        hosts -> {
+          List<Descriptor.Mapping> mappings = new ArrayList<>();
+          List<Descriptor> files = openOnTwoHosts(hosts, mappings);
+          for (int pages = 7; pages > 2; pages--) {
+            long length = (long) pages * PAGE;
+            mappings.get(0).store(0, filled(pages, PAGE));
+            mappings.get(1).store(PAGE, filled(pages, PAGE));
+
+            assertThat(timeOfBoth(hosts, files, file -> file.ftruncate(length)))
+                .isLessThan(A_FEW_SECONDS);
+            assertThat(timeOfBoth(hosts, files, Descriptor::fsync)).isLessThan(A_FEW_SECONDS);
+            for (Descriptor file : files) {
+              assertThat(file.pread(0, 8 * PAGE))
+                  .hasSize(pages * PAGE)
+                  .startsWith(filled(pages, 2 * PAGE));
+            }
+          }
+        });
+  }
+
+  @FunctionalInterface
+  private interface Call {
+    void run(Descriptor file) throws IOException;
+  }
+
+  private static List<Descriptor> openOnTwoHosts(
+      ScriptedHosts hosts, List<Descriptor.Mapping> mappings) throws Exception {
+    List<Descriptor> files =
+        List.of(hosts.fill(hosts.add(), 8), hosts.add().open(hosts.file, Flags.O_RDWR));
+    for (Descriptor file : files) {
+      Descriptor.Mapping mapping = file.mmap();
+      assertThat(mapping.load(0, 8 * PAGE)).isEqualTo(filled(1, 8 * PAGE));
+      mappings.add(mapping);
+    }
+    hosts.settle();
+    return files;
+  }
+
+  private static Duration timeOfBoth(ScriptedHosts hosts, List<Descriptor> files, Call call)
+      throws Exception {
+    SimulatedProcess driver = hosts.cluster.simulation.driver();
+    return hosts.timeOf(
+        () ->
+            files.stream()
+                .map(file -> driver.spawn(() -> call.run(file)))
+                .toList()
+                .forEach(driver::join));
+  }
+}

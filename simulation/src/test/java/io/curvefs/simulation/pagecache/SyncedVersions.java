@@ -1,0 +1,100 @@
+package io.curvefs.simulation.pagecache;
+
+import io.curvefs.id.InodeId;
+import io.curvefs.runtime.simulation.SimulatedProcess;
+import io.curvefs.runtime.simulation.Simulation;
+import io.curvefs.simulation.SimulatedMount;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.function.Predicate;
+
+/**
+ * The oldest version of a file that a read through an open descriptor may return on each host. That
+ * is the last one whose fsync, msync, close or truncate has returned, unless the host has no
+ * leases, or the writer has had a reason to stop waiting for it.
+ *
+ * <p>Each reason is a fault of that host, so an election or a split alone is none. After the
+ * recovery there is none at all.
+ */
+final class SyncedVersions {
+  /** How long a lost message or a pause can keep a host from its leader: a request's timeout. */
+  private static final Duration AFTERMATH = Duration.ofSeconds(15);
+
+  private final Testbed testbed;
+  private final Simulation simulation;
+  private final InodeId file;
+  private final Duration lease;
+  private final Map<SimulatedProcess, Lag> lags = new HashMap<>();
+  private int synced;
+
+  /**
+   * @param version the last one for which the writer has waited
+   * @param until the earliest time at which a lease proves that the host has all later notices
+   */
+  private record Lag(int version, long until) {}
+
+  SyncedVersions(Testbed testbed, InodeId file) {
+    this.testbed = testbed;
+    this.simulation = testbed.cluster().simulation();
+    this.file = file;
+    this.lease = testbed.cluster().periods().metadata();
+  }
+
+  /**
+   * Records that a call has returned.
+   *
+   * @param changedAt when its first change was made
+   */
+  void onSynced(int version, long changedAt) {
+    for (SimulatedMount host : testbed.mounts()) {
+      int last = isLagging(host) ? lags.get(host.process()).version : synced;
+      if (host.options().leases() && mayBeGivenUp(host, changedAt)) {
+        long until = simulation.nanos() + (hasLease(host) ? lease.toNanos() : 0);
+        lags.put(host.process(), new Lag(last, until));
+        simulation.trace(
+            () -> "EXCUSED " + host.process() + " may miss " + version + " of " + file);
+      }
+    }
+    synced = version;
+  }
+
+  /** The leader's period starts before the notice arrives, so half of it counts as overdue. */
+  private boolean mayBeGivenUp(SimulatedMount host, long changedAt) {
+    Predicate<Duration> isOverdue = age -> age.compareTo(lease.dividedBy(2)) > 0;
+    if (host.traffic().unappliedFor(file).filter(isOverdue).isPresent()) {
+      return true;
+    }
+    long since = simulation.nanos() - AFTERMATH.toNanos();
+    boolean wasCutOff =
+        host.process().wasSuspendedSince(since)
+            || testbed.cluster().network().wasDisturbedSince(host.process().name(), since);
+    return wasCutOff
+        && (!hasLease(host)
+            || simulation.nanos() - changedAt >= lease.toNanos()
+            || host.traffic().unacknowledgedFor(file).filter(isOverdue).isPresent());
+  }
+
+  private boolean hasLease(SimulatedMount host) {
+    return host.meta().watches().isCurrent(file);
+  }
+
+  private boolean isLagging(SimulatedMount host) {
+    Lag lag = lags.get(host.process());
+    if (lag != null
+        && simulation.nanos() >= lag.until
+        && hasLease(host)
+        && host.traffic().unacknowledgedFor(file).isEmpty()) {
+      lags.remove(host.process());
+    }
+    return lags.containsKey(host.process());
+  }
+
+  /** Returns the oldest version for a read that starts now. */
+  int oldestFor(SimulatedMount host) {
+    if (!host.options().leases()) {
+      return 0;
+    }
+    return !testbed.isHealthy() && isLagging(host) ? lags.get(host.process()).version : synced;
+  }
+}
