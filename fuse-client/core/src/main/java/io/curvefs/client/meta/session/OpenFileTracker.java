@@ -187,7 +187,8 @@ final class OpenFileTracker {
    */
   synchronized void endOpen(long number) {
     inFlightOpens.remove(number);
-    overtaken.values().removeIf(last -> inFlightOpens.floor(last) == null);
+    long first = inFlightOpens.isEmpty() ? Long.MAX_VALUE : inFlightOpens.first();
+    overtaken.values().removeIf(last -> last < first);
   }
 
   /**
