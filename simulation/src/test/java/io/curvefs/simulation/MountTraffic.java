@@ -33,6 +33,7 @@ public final class MountTraffic implements Network {
   private final Network network;
   private final Simulation simulation;
   private final Map<Long, List<Received>> unacknowledged = new HashMap<>();
+  private final Map<Long, Long> uploadAwaitedUntil = new HashMap<>();
   private Function<MessageLite, CompletableFuture<?>> gate = MountTraffic::open;
   private int requests;
   private int notices;
@@ -81,6 +82,20 @@ public final class MountTraffic implements Network {
     return ageOfOldest(file, notice -> true);
   }
 
+  /** Whether the mount has waited for another host's upload of a file since a true time. */
+  public boolean hasAwaitedUploadSince(InodeId file, long nanos) {
+    return uploadAwaitedUntil.getOrDefault(file.value(), Long.MIN_VALUE) >= nanos;
+  }
+
+  private void recordUploadWaits(MessageLite request, Duration longest) {
+    if (request instanceof ReadRequest read) {
+      long end = simulation.nanos() + longest.toNanos();
+      read.getAwaitUploads()
+          .getFilesList()
+          .forEach(file -> uploadAwaitedUntil.put(file.getInode(), end));
+    }
+  }
+
   private Optional<Duration> ageOfOldest(InodeId file, Predicate<Received> counts) {
     return received(file.value()).stream()
         .filter(counts)
@@ -109,6 +124,7 @@ public final class MountTraffic implements Network {
   }
 
   private void onResponse(MessageLite request, MessageLite response) {
+    recordUploadWaits(request, Duration.ZERO);
     for (NoticeAcknowledgement done : acknowledgements(request)) {
       received(done.getInode()).removeIf(notice -> notice.number <= done.getNoticeNumber());
     }
@@ -145,6 +161,7 @@ public final class MountTraffic implements Network {
           Class<T> type,
           Duration timeout) {
         onRequest(request);
+        recordUploadWaits(request, timeout);
         return rpc.call(address, method, request, type, timeout)
             .thenCompose(
                 response ->

@@ -184,11 +184,6 @@ public final class Scenario implements Testbed {
   }
 
   @Override
-  public boolean hasWriteBack(SimulatedMount mount) {
-    return dataMount(mount).disk() != null;
-  }
-
-  @Override
   public int lateWrites(SimulatedMount mount) {
     return 0;
   }

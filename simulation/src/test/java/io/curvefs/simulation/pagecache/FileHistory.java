@@ -18,6 +18,9 @@ final class FileHistory {
   private final List<byte[]> versions = new ArrayList<>(List.of(new byte[0]));
   private int acknowledged;
 
+  /** The oldest versions from which a read may take its bytes, and its end. */
+  record Oldest(int content, int length) {}
+
   FileHistory(InodeId inode) {
     this.inode = inode;
   }
@@ -49,9 +52,9 @@ final class FileHistory {
   }
 
   /** Like {@link #check}, but a mapping has zeros from the end of the file to that of its page. */
-  void checkMapped(String call, int oldest, int offset, int count, byte[] loaded) {
-    int shortest = lengthsFrom(oldest).min().orElseThrow();
-    int pagesEnd = (lengthsFrom(oldest).max().orElseThrow() + PAGE - 1) / PAGE * PAGE;
+  void checkMapped(String call, Oldest oldest, int offset, int count, byte[] loaded) {
+    int shortest = lengthsFrom(oldest.length).min().orElseThrow();
+    int pagesEnd = (lengthsFrom(oldest.length).max().orElseThrow() + PAGE - 1) / PAGE * PAGE;
     int kept = loaded.length;
     while (kept > 0
         && offset + kept > shortest
@@ -67,9 +70,9 @@ final class FileHistory {
   }
 
   /** Checks the result of a read of so many bytes. */
-  void check(String call, int oldest, int offset, int count, byte[] read) {
-    List<byte[]> allowed = versions.subList(oldest, versions.size());
-    int shortest = lengthsFrom(oldest).min().orElseThrow();
+  void check(String call, Oldest oldest, int offset, int count, byte[] read) {
+    List<byte[]> allowed = versions.subList(oldest.content, versions.size());
+    int shortest = lengthsFrom(oldest.length).min().orElseThrow();
     if (read.length < Math.min(count, shortest - offset)) {
       throw new AssertionError(
           "%s of inode %s ends at %d, before its length of %d"
@@ -80,7 +83,7 @@ final class FileHistory {
       if (!has(allowed, offset + i, read[i]) && (read[i] != 0 || offset + i < paddedFrom)) {
         throw new AssertionError(
             "%s of inode %s returns %d at offset %d, which none of the versions %d to %d has"
-                .formatted(call, inode, read[i], offset + i, oldest, versions.size() - 1));
+                .formatted(call, inode, read[i], offset + i, oldest.content, versions.size() - 1));
       }
     }
   }

@@ -8,6 +8,7 @@ import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.SimulatedMount;
 import io.curvefs.simulation.Workload;
+import io.curvefs.simulation.pagecache.FileHistory.Oldest;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -116,8 +117,10 @@ public final class PageCacheWorkload implements Workload {
       }
     }
 
-    int oldest() {
-      return Math.max(atOpen, file.synced.oldestFor(host));
+    Oldest oldest() {
+      return new Oldest(
+          Math.max(atOpen, file.synced.oldestFor(host)),
+          Math.max(atOpen, file.synced.oldestLengthFor(host)));
     }
 
     Descriptor.Mapping mapping() throws IOException {
@@ -129,7 +132,7 @@ public final class PageCacheWorkload implements Workload {
 
     void readSomehow(int offset, int count) throws IOException {
       int choice = simulation.random().nextInt(descriptor.isDirect ? 2 : 3);
-      int oldest = oldest();
+      Oldest oldest = oldest();
       if (choice == 0) {
         check("read", oldest, offset, count, descriptor.pread(offset, count));
       } else if (choice == 1) {
@@ -139,7 +142,7 @@ public final class PageCacheWorkload implements Workload {
       }
     }
 
-    void check(String call, int oldest, int offset, int count, byte[] read) {
+    void check(String call, Oldest oldest, int offset, int count, byte[] read) {
       if (file.isUncertain()) {
         return;
       }
@@ -149,7 +152,7 @@ public final class PageCacheWorkload implements Workload {
       } else {
         file.history.check(where, oldest, offset, count, read);
       }
-      simulation.count("pagecache." + call + (oldest > atOpen ? "-after-sync" : ""));
+      simulation.count("pagecache." + call + (oldest.content() > atOpen ? "-after-sync" : ""));
     }
 
     @Override
@@ -327,7 +330,7 @@ public final class PageCacheWorkload implements Workload {
     try (Reader reader = new Reader(host, file, Flags.O_RDONLY)) {
       long end = simulation.nanos() + Duration.ofSeconds(2).toNanos();
       for (int offset = 0; simulation.nanos() < end; programs.think(host, Duration.ofMillis(400))) {
-        int oldest = reader.oldest();
+        Oldest oldest = reader.oldest();
         byte[] read = reader.descriptor.pread(offset, READ_BYTES);
         reader.check("follower", oldest, offset, READ_BYTES, read);
         offset = Math.max(0, offset + read.length - 1);
@@ -353,7 +356,7 @@ public final class PageCacheWorkload implements Workload {
         if (flags == Flags.O_RDWR
             && simulation.chance(0.3)
             && file.isFree()
-            && reader.oldest() == file.history.latest()) {
+            && reader.oldest().length() == file.history.latest()) {
           file.inTurn(host, writer -> changeThrough(reader));
         }
         SimulatedProcess process = host.process();

@@ -16,21 +16,31 @@ import java.util.function.Predicate;
  *
  * <p>Each reason is a fault of that host, so an election or a split alone is none. After the
  * recovery there is none at all.
+ *
+ * <p>With write-back, a host that is waiting for an upload of the file also learns late of growth.
+ * No run has enough hosts for a crowd, so that exception does not apply.
  */
 final class SyncedVersions {
   /** How long a lost message or a pause can keep a host from its leader: a request's timeout. */
   private static final Duration AFTERMATH = Duration.ofSeconds(15);
+
+  /** How long a mount postpones growth, and a second for the work. */
+  private static final Duration POSTPONEMENT = Duration.ofSeconds(3);
 
   private final Testbed testbed;
   private final Simulation simulation;
   private final InodeId file;
   private final Duration lease;
   private final Map<SimulatedProcess, Lag> lags = new HashMap<>();
+
+  /** The last version whose length each host must know, although it has postponed growth. */
+  private final Map<SimulatedProcess, Lag> postponed = new HashMap<>();
+
   private int synced;
 
   /**
-   * @param version the last one for which the writer has waited
-   * @param until the earliest time at which a lease proves that the host has all later notices
+   * @param version the last one that the host must have
+   * @param until the earliest time at which the host is known to have caught up
    */
   private record Lag(int version, long until) {}
 
@@ -48,6 +58,11 @@ final class SyncedVersions {
    */
   void onSynced(int version, long changedAt) {
     for (SimulatedMount host : testbed.mounts()) {
+      int lastLength = oldestLengthFor(host);
+      if (host.traffic().hasAwaitedUploadSince(file, changedAt - POSTPONEMENT.toNanos())) {
+        postponed.put(
+            host.process(), new Lag(lastLength, simulation.nanos() + POSTPONEMENT.toNanos()));
+      }
       int last = isLagging(host) ? lags.get(host.process()).version : synced;
       if (host.options().leases() && mayBeGivenUp(host, changedAt)) {
         long until = simulation.nanos() + (hasLease(host) ? lease.toNanos() : 0);
@@ -88,6 +103,19 @@ final class SyncedVersions {
       lags.remove(host.process());
     }
     return lags.containsKey(host.process());
+  }
+
+  /** Like {@link #oldestFor}, for the version at whose length a read may end. */
+  int oldestLengthFor(SimulatedMount host) {
+    Lag lag = postponed.get(host.process());
+    if (lag != null
+        && simulation.nanos() >= lag.until
+        && !host.traffic()
+            .hasAwaitedUploadSince(file, simulation.nanos() - POSTPONEMENT.toNanos())) {
+      postponed.remove(host.process());
+      lag = null;
+    }
+    return Math.min(oldestFor(host), lag == null ? synced : lag.version);
   }
 
   /** Returns the oldest version for a read that starts now. */

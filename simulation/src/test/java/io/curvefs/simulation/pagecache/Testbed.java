@@ -31,8 +31,6 @@ public interface Testbed {
   /** Gives hosts write-back journals, if this run has any. Call it during the set-up. */
   void allowWriteBack();
 
-  boolean hasWriteBack(SimulatedMount mount);
-
   /** Returns how many of a host's writes may reach a volume after their call has ended. */
   int lateWrites(SimulatedMount mount);
 }

@@ -82,11 +82,6 @@ final class VolumeTestbed implements Testbed {
   public void allowWriteBack() {}
 
   @Override
-  public boolean hasWriteBack(SimulatedMount mount) {
-    return false;
-  }
-
-  @Override
   public int lateWrites(SimulatedMount mount) {
     return all.get(mount.meta()).gateway.queuedWrites();
   }
