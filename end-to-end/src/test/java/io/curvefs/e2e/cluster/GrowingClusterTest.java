@@ -25,8 +25,6 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
 
 /** Metaservers come, go, move and die while a mount works: it sees no error, and loses nothing. */
 @Timeout(1200)
@@ -80,9 +78,18 @@ class GrowingClusterTest {
         .anyMatch(group -> group.getServersList().contains(server));
   }
 
-  @ParameterizedTest
-  @ValueSource(ints = {1, 3})
-  void inodes_add_groups_and_a_running_mount_uses_them(int servers) throws Exception {
+  @Test
+  void inodes_add_groups_and_a_running_mount_uses_them() throws Exception {
+    assertInodesAddGroups(3);
+  }
+
+  @Test
+  @Tag("long")
+  void inodes_add_groups_on_a_single_server() throws Exception {
+    assertInodesAddGroups(1);
+  }
+
+  private static void assertInodesAddGroups(int servers) throws Exception {
     try (Cluster cluster = new Cluster(servers, List.of(), "-Dcurvefs.group_inodes_max=100")) {
       cluster.createFileSystem(Storage.BUCKET, "train");
       Mount mount = cluster.mount("train");
