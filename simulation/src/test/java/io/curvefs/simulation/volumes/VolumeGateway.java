@@ -77,7 +77,7 @@ final class VolumeGateway {
     }
 
     void trace(String event) {
-      long block = (first - VolumeLayout.HEADER_BYTES) / VolumeLayout.BLOCK_BYTES;
+      long block = ((long) first - VolumeLayout.HEADER_BYTES) / VolumeLayout.BLOCK_BYTES;
       simulation.trace(
           () ->
               "VOLUME blocks %d+%d from %s: %s %s"
