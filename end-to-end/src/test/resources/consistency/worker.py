@@ -428,6 +428,60 @@ class Trial:
         return [target for target, file in (('old', self.file('old')), ('new', path)) if is_changed(file)]
 
 
+# Files that stay open. A place is the offset of a record that is rewritten, or the end, where records are appended.
+
+PLACES = [0, 70_000, 140_000, 'end']
+FIXED_BYTES = 3 * 65536
+
+
+class OpenFile:
+    """A descriptor and a mapping. The kernel copies from and to the mapping, as in read_mapped."""
+
+    def __init__(self, owner, flags):
+        self.path, self.last = f'open/{owner}', FIXED_BYTES - RECORD_BYTES
+        self.descriptor = os.open(self.path, flags)
+        access = mmap.ACCESS_WRITE if flags == os.O_RDWR else mmap.ACCESS_READ
+        self.mapping = mmap.mmap(self.descriptor, FIXED_BYTES, access=access)
+        # Without read-ahead, every read that is stuck appears in the history.
+        self.mapping.madvise(mmap.MADV_RANDOM)
+        os.posix_fadvise(self.descriptor, 0, 0, os.POSIX_FADV_RANDOM)
+
+    def through_mapping(self, place, data=None):
+        with open(os.memfd_create('copy'), 'wb', buffering=0) as copy, memoryview(self.mapping) as view:
+            try:
+                if data:
+                    copy.write(data)
+                    os.preadv(copy.fileno(), [view[place:place + RECORD_BYTES]], 0)
+                else:
+                    copy.write(view[place:place + RECORD_BYTES])
+            except OSError as error:
+                raise OSError(errno.EIO, 'a page fault failed') if error.errno == errno.EFAULT else error
+            return read_all(copy.fileno())
+
+    def write(self, place, data, way):
+        if place == 'end' or way == 'close':
+            with opened(self.path, os.O_WRONLY | (os.O_APPEND if place == 'end' else 0)) as descriptor:
+                os.pwrite(descriptor, data, 0 if place == 'end' else place)
+        elif way == 'msync':
+            self.through_mapping(place, data)
+            self.mapping.flush()
+        else:
+            os.pwrite(self.descriptor, data, place)
+            os.fsync(self.descriptor)
+
+    def read(self, place, mapped):
+        if place != 'end':
+            return self.through_mapping(place) if mapped else os.pread(self.descriptor, RECORD_BYTES, place)
+        tail = os.pread(self.descriptor, 1 << 16, self.last)
+        self.last += max(0, len(tail) - RECORD_BYTES)
+        return tail[-RECORD_BYTES:]
+
+
+def open_file(owner, flags):
+    with Operation('open', f'open/{owner}'):
+        return OpenFile(owner, flags)
+
+
 # Operations
 
 def publish(style, name, mapped=False):
@@ -555,10 +609,14 @@ def setup():
     with Operation('setup', '.'):
         for directory in [*STYLES, 'logs', 'locks', 'claims', 'anchors', 'scratch', 'trees', 'quiet', 'active']:
             os.mkdir(directory)
-        for directory in ['races', 'revised', 'queues', *(f'queues/{host}' for host in HOSTS)]:
+        for directory in ['open', 'races', 'revised', 'queues', *(f'queues/{host}' for host in HOSTS)]:
             os.mkdir(directory)
         for path in LOGS + [f'anchors/{host}' for host in HOSTS]:
             os.close(os.open(path, os.O_WRONLY | os.O_CREAT))
+        for host in HOSTS:
+            with opened(f'open/{host}', os.O_WRONLY | os.O_CREAT) as descriptor:
+                for offset in *PLACES[:-1], FIXED_BYTES - RECORD_BYTES:
+                    os.pwrite(descriptor, record(0), offset)
     for host in HOSTS:
         with Operation('create', job := f'queues/{host}/job.{host}'):
             os.mkdir(job)
@@ -593,6 +651,41 @@ def reader(ways=(read_all,)):
         else:
             read_version(RANDOM.choice(list(STYLES)), RANDOM.choice(HOSTS), RANDOM.choice(ways))
         yield 0.2
+
+
+def rewriter():
+    """Replaces or appends a record, syncs it, and tells the readers. Opens the file again only after an error."""
+    channel, file = announcements(f'{HOST}.open'), None
+    while True:
+        if file := file or open_file(HOST, os.O_RDWR):
+            place, way = RANDOM.choice(PLACES), RANDOM.choice(['fsync', 'msync', 'close'])
+            with Operation('rewrite', f'{file.path}@{place}') as operation:
+                operation.note(using=way)
+                file.write(place, record(operation.id), way)
+            os.write(channel, bytes([PLACES.index(place)]))
+            if operation.failed:
+                with contextlib.suppress(OSError):  # the error has been recorded
+                    file.mapping.close()
+                    os.close(file.descriptor)
+                file = None
+        yield 0.4
+
+
+def rereader():
+    """Keeps the files of the other hosts open, and reads each record as soon as it has been synced."""
+    channels = {owner: announcements(f'{owner}.open') for owner in HOSTS if owner != HOST}
+    files = {}
+    while True:
+        for owner, channel in channels.items():
+            file = files[owner] = files.get(owner) or open_file(owner, os.O_RDONLY)
+            if file and (news := os.read(channel, 1 << 16)):
+                for place in PLACES[news[-1]], RANDOM.choice(PLACES):
+                    with Operation('reread', f'{file.path}@{place}') as operation:
+                        operation.note(file=owner, mapped=(mapped := place != 'end' and RANDOM.random() < 0.5))
+                        data = file.read(place, mapped)
+                        is_record = len(data) == RECORD_BYTES and data[:-1].isdigit()
+                        operation.note(**{'version': int(data)} if is_record else damage(data))
+        yield 0.02
 
 
 def warmer():
@@ -879,6 +972,8 @@ ROLES = {
     'reviser': reviser,
     'immutable-reader': immutable_reader,
     'reader': reader,
+    'rewriter': rewriter,
+    'rereader': rereader,
     'warmer': warmer,
     'logger': logger,
     'positioned-logger': lambda: logger(f'logs/{HOST}.positioned', flags=0),

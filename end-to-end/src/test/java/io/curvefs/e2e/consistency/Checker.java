@@ -15,6 +15,7 @@ final class Checker {
   static List<Violation> violations(History history, Set<String> hostsWithTimeouts) {
     return Stream.of(
             VersionCheck.violations(history),
+            OpenReaderCheck.violations(history),
             LogCheck.violations(history),
             LockCheck.violations(history),
             NameCheck.violations(history),

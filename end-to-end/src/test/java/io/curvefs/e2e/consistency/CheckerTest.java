@@ -5,6 +5,7 @@ import static io.curvefs.e2e.consistency.Violation.Kind.CORRUPT_DATA;
 import static io.curvefs.e2e.consistency.Violation.Kind.LOST_WRITE;
 import static io.curvefs.e2e.consistency.Violation.Kind.NOT_EXACTLY_ONCE;
 import static io.curvefs.e2e.consistency.Violation.Kind.STALE_NAME;
+import static io.curvefs.e2e.consistency.Violation.Kind.STALE_OPEN_FILE;
 import static io.curvefs.e2e.consistency.Violation.Kind.STALE_READ;
 import static io.curvefs.e2e.consistency.Violation.Kind.UNEXPECTED_ERROR;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -50,6 +51,47 @@ class CheckerTest {
     assertThat(read("rename", 31, "saw=whole version=20")).isEmpty();
     assertThat(read("rename", 31, "saw=whole version=10")).containsExactly(STALE_READ);
     assertThat(read("rename", 16, "saw=whole version=20")).containsExactly(CORRUPT_DATA);
+  }
+
+  /** Version 10 is acknowledged at 15, and version 20 at 30. */
+  private static List<Violation.Kind> reread(int begin, String result) {
+    return check(
+        "10 a rewrite open/a@0 end=15",
+        "20 a rewrite open/a@0 end=30",
+        "%d b reread open/a@0 end=%d %s".formatted(begin, begin + 1, result));
+  }
+
+  @Test
+  void an_open_reader_gets_the_last_acknowledged_record_or_one_in_flight() {
+    assertThat(reread(12, "version=0")).isEmpty();
+    assertThat(reread(25, "version=10")).isEmpty();
+    assertThat(reread(25, "version=20")).isEmpty();
+    assertThat(reread(16, "version=0")).containsExactly(STALE_OPEN_FILE);
+    assertThat(reread(31, "version=10")).containsExactly(STALE_OPEN_FILE);
+    assertThat(reread(16, "version=20")).containsExactly(CORRUPT_DATA);
+    assertThat(reread(25, "saw=corrupt")).containsExactly(CORRUPT_DATA);
+  }
+
+  /** A stall begins at 0, and host b misses a write. The times are seconds. */
+  private static List<Violation.Kind> missAfter(String stall, int end, int written, int read) {
+    return check(
+        "0 %s end=%d000000000".formatted(stall, end),
+        "10 a rewrite open/a@0 end=%d000000000".formatted(written),
+        "%1$d000000001 b reread open/a@0 end=%1$d000000002 file=a version=0".formatted(read));
+  }
+
+  @Test
+  void only_a_long_stall_of_its_own_mount_excuses_an_open_reader_and_only_for_a_while() {
+    assertThat(missAfter("b cut-off -", 12, 10, 11)).isEmpty();
+    assertThat(missAfter("b cut-off -", 12, 10, 20)).isEmpty();
+    assertThat(missAfter("b reread open/a@1 file=a version=0", 12, 10, 13)).isEmpty();
+    assertThat(missAfter("b cut-off -", 12, 10, 30)).containsExactly(STALE_OPEN_FILE);
+    assertThat(missAfter("b cut-off -", 12, 3, 11)).containsExactly(STALE_OPEN_FILE);
+    assertThat(missAfter("b cut-off -", 4, 10, 11)).containsExactly(STALE_OPEN_FILE);
+    assertThat(missAfter("a cut-off -", 12, 10, 11)).containsExactly(STALE_OPEN_FILE);
+    assertThat(missAfter("b crash -", 12, 10, 13)).containsExactly(STALE_OPEN_FILE);
+    assertThat(missAfter("b reread open/c@0 file=c version=0", 12, 10, 13))
+        .containsExactly(STALE_OPEN_FILE);
   }
 
   @Test

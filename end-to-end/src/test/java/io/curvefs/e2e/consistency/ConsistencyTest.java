@@ -1,6 +1,7 @@
 package io.curvefs.e2e.consistency;
 
 import static io.curvefs.e2e.consistency.Violation.Kind.BROKEN_LOCK;
+import static io.curvefs.e2e.consistency.Violation.Kind.STALE_OPEN_FILE;
 import static io.curvefs.e2e.consistency.Violation.Kind.STALE_READ;
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -62,12 +63,12 @@ class ConsistencyTest {
         List.of(MountConfig.of("a").with(options), MountConfig.of("b").with(options));
     try (Run run = new Run(testbed, SEED, mounts)) {
       Workload.start(run);
-      run.awaitViolations(STALE_READ, BROKEN_LOCK);
+      run.awaitViolations(STALE_READ, STALE_OPEN_FILE, BROKEN_LOCK);
       run.workers().stop();
       assertThat(run.check())
           .extracting(Violation::kind)
           .as("seed %d", SEED)
-          .contains(STALE_READ, BROKEN_LOCK);
+          .contains(STALE_READ, STALE_OPEN_FILE, BROKEN_LOCK);
       run.markPassed();
     }
   }

@@ -28,6 +28,11 @@ record Fault(Kind kind, List<String> hosts, List<String> unreachable) {
     return new Fault(Kind.KILL, hosts, List.of());
   }
 
+  /** Whether a host keeps its processes, but may be unable to answer a metaserver. */
+  boolean cutsOff(String host) {
+    return kind != Kind.KILL && (hosts.contains(host) || unreachable.contains(host));
+  }
+
   @Override
   public String toString() {
     return kind + " " + hosts + (unreachable.isEmpty() ? "" : " from " + unreachable);

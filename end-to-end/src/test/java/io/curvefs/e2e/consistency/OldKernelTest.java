@@ -370,6 +370,13 @@ class OldKernelTest {
     }
   }
 
+  @Nested
+  class MappingsOnBothKernels extends SharedMappings {
+    MappingsOnBothKernels() {
+      super(guest, host);
+    }
+  }
+
   private static long gets() {
     return statistic("curvefs.s3.requests{verb=GET}");
   }

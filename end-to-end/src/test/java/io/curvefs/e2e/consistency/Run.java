@@ -15,7 +15,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.LocalTime;
 import java.time.ZoneId;
-import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -35,7 +35,10 @@ final class Run implements AutoCloseable {
   private final String fileSystem;
   private final Workers workers;
   private final Map<String, ClientHost> clients = new ConcurrentHashMap<>();
-  private final List<Fault> active = new ArrayList<>();
+
+  /** The faults in effect, with their start times. */
+  private final Map<Fault, Long> active = new LinkedHashMap<>();
+
   private final Thread cleanup = new Thread(this::killClients);
   private boolean passed;
 
@@ -86,7 +89,7 @@ final class Run implements AutoCloseable {
 
   void inject(Fault fault) {
     report("inject " + fault);
-    active.add(fault);
+    active.put(fault, System.nanoTime());
     Runnable action =
         switch (fault.kind()) {
           case PARTITION -> () -> testbed.network().partition(fault.hosts(), fault.unreachable());
@@ -97,7 +100,7 @@ final class Run implements AutoCloseable {
   }
 
   void repair(Fault fault) {
-    active.remove(fault);
+    long begin = active.remove(fault);
     Runnable action =
         switch (fault.kind()) {
           case PARTITION -> testbed.network()::heal;
@@ -105,6 +108,9 @@ final class Run implements AutoCloseable {
           case KILL -> () -> forNodes(fault, Node::start);
         };
     action.run();
+    hosts().stream()
+        .filter(fault::cutsOff)
+        .forEach(host -> workers.recordFault("cut-off", host, begin));
     report("repaired " + fault);
   }
 
@@ -215,7 +221,7 @@ final class Run implements AutoCloseable {
       testbed.keepFiles();
     }
     try {
-      List.copyOf(active).forEach(this::repair);
+      List.copyOf(active.keySet()).forEach(this::repair);
     } finally {
       killClients();
       Runtime.getRuntime().removeShutdownHook(cleanup);

@@ -5,6 +5,8 @@ record Violation(Kind kind, Operation operation, String reason) {
   enum Kind {
     /** An open missed a version that had been published before it began. */
     STALE_READ,
+    /** A reader that had a file open missed a write that was synced before its read began. */
+    STALE_OPEN_FILE,
     /** A call did not reach the file or directory that its path named when the call ran. */
     STALE_NAME,
     /** A file was torn, zero-filled, out of order, or held data that no process had written. */

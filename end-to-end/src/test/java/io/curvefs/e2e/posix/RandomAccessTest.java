@@ -84,6 +84,28 @@ class RandomAccessTest {
   }
 
   @Test
+  void a_file_that_two_hosts_keep_open_is_what_they_wrote_in_turn() {
+    AlternatingHosts.run(SEED, 500, plain, other);
+  }
+
+  @Test
+  @OnBuckets("a journal is for buckets")
+  void a_file_that_two_hosts_keep_open_is_what_they_wrote_in_turn_through_a_journal() {
+    AlternatingHosts.run(SEED, 400, writeback, other);
+  }
+
+  @Test
+  @OnBuckets("the other tests then run on a volume")
+  void a_file_that_two_hosts_keep_open_is_what_they_wrote_in_turn_on_a_volume() {
+    String fileSystem = SharedCluster.newFileSystem(Storage.VOLUME);
+    Mount first = SharedCluster.get().unmounted(fileSystem);
+    Mount second = SharedCluster.get().unmounted(fileSystem);
+    Mount.mountAll(first, second);
+    AlternatingHosts.run(SEED, 500, first, second);
+    Mount.unmountAll(first, second);
+  }
+
+  @Test
   @Tag("long")
   void a_file_is_what_was_written_to_it_for_long() throws IOException {
     long first = TestSeed.get();
