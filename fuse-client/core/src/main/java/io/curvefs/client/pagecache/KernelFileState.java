@@ -56,6 +56,9 @@ final class KernelFileState {
 
   private long greatestVersion;
 
+  /** The length that the kernel may have until it has applied the reply to a reset, or 0. */
+  private long lengthBeforeReset;
+
   /**
    * The newest data version whose length the kernel was notified of. A slower open of an older
    * version must not follow it, because its length could undo another host's truncate.
@@ -181,8 +184,8 @@ final class KernelFileState {
     BooleanSupplier hasShrunkUnderReaders =
         () ->
             isShared
-                && openedVersion > greatestVersion
-                && openedLength < greatestLength
+                && ((openedVersion > greatestVersion && openedLength < greatestLength)
+                    || openedLength < lengthBeforeReset)
                 && !hasWriter.getAsBoolean();
     if (!hasShrunkUnderReaders.getAsBoolean()) {
       return NOTHING;
@@ -466,11 +469,16 @@ final class KernelFileState {
   List<KernelAction> onResetReply(Attributes now) {
     boolean mayRaise =
         now.length() > appendedEnd && (isExtended(now) || now.length() > greatestLength);
-    return mayRaise ? List.of(REFUSE) : onTruncateReply(now);
+    if (mayRaise) {
+      return List.of(REFUSE);
+    }
+    lengthBeforeReset = greatestLength;
+    return onTruncateReply(now);
   }
 
   /** A reset has ended, with or without success. */
   void onResetEnded() {
+    lengthBeforeReset = 0;
     appendedEnd = 0;
   }
 
