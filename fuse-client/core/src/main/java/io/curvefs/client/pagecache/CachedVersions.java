@@ -50,6 +50,10 @@ public record CachedVersions(long length, long pages) {
     return cached != NONE && cached == unconfirmed(previous) ? unconfirmed(version) : cached;
   }
 
+  CachedVersions withUnconfirmedLength() {
+    return length > NONE ? new CachedVersions(unconfirmed(length), pages) : this;
+  }
+
   CachedVersions withPages(long version) {
     return new CachedVersions(length, version);
   }

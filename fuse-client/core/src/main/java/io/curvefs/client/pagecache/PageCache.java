@@ -82,7 +82,7 @@ public final class PageCache implements FileDataListener {
     this.executor = new KernelActionExecutor(kernel, scheduler, files);
     this.versions = new VersionTable(kernel, executor.drops, filesMax);
     this.opens = new PageCacheOpens(kernel, executor, versions, files);
-    this.io = new PageCacheIo(kernel, executor);
+    this.io = new PageCacheIo(kernel, executor, versions);
   }
 
   public Kernel kernel() {

@@ -12,10 +12,12 @@ import java.nio.ByteBuffer;
 public final class PageCacheIo {
   private final Kernel kernel;
   private final KernelActionExecutor executor;
+  private final VersionTable versions;
 
-  PageCacheIo(Kernel kernel, KernelActionExecutor executor) {
+  PageCacheIo(Kernel kernel, KernelActionExecutor executor, VersionTable versions) {
     this.kernel = kernel;
     this.executor = executor;
+    this.versions = versions;
   }
 
   /**
@@ -108,6 +110,9 @@ public final class PageCacheIo {
     Written written = write.store().run();
     long kernelEnd = write.offset() + written.bytes();
     file.record(state -> state.onWritten(kernelEnd));
+    if (written.at() > write.offset()) {
+      versions.doubtLength(file.inode); // the kernel adds the bytes to its own, shorter length
+    }
     if (write.appends()) {
       file.onAppended(write.handle(), kernelEnd, written.at() + written.bytes());
     }

@@ -130,6 +130,11 @@ public final class VersionTable {
         inode, known -> known == null ? null : known.afterLocalChange(previous, dataVersion));
   }
 
+  /** Records that the kernel's length lags behind its version, so that the next open raises it. */
+  void doubtLength(InodeId inode) {
+    versions.update(inode, known -> known == null ? null : known.withUnconfirmedLength());
+  }
+
   void remove(InodeId inode) {
     versions.remove(inode);
   }
