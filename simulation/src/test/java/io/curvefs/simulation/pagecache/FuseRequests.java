@@ -2,7 +2,6 @@ package io.curvefs.simulation.pagecache;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.pagecache.OpenReply;
 import io.curvefs.client.pagecache.PageCacheContract.Flags;
 import io.curvefs.client.vfs.FileRequests;
 import io.curvefs.client.vfs.OpenFlags;
@@ -23,7 +22,7 @@ import java.util.function.Supplier;
  * Carries the kernel's requests to the mount, as {@code FuseOperations} does. Each request and each
  * reply can be overtaken by others.
  */
-final class FuseRequests {
+final class FuseRequests implements KernelRequests {
   private static final long LOCK_OWNER = 1;
   private static final Duration ATTRIBUTE_TIMEOUT = Duration.ofSeconds(1);
 
@@ -35,8 +34,6 @@ final class FuseRequests {
 
   private record AttributeReply(long length, Duration timeout) {}
 
-  record Opened(long handle, OpenReply reply) {}
-
   @FunctionalInterface
   private interface Handler<T> {
     T serve(Vfs mount) throws IOException;
@@ -47,7 +44,8 @@ final class FuseRequests {
     this.vfs = vfs;
   }
 
-  long answered(String opcode) {
+  @Override
+  public long answered(String opcode) {
     return answered.getOrDefault(opcode, 0L);
   }
 
@@ -55,7 +53,7 @@ final class FuseRequests {
   @CanIgnoreReturnValue
   private <T> T send(String opcode, Object arguments, Handler<T> handler) throws IOException {
     trace(() -> opcode + " " + arguments);
-    kernel.preempt();
+    kernel.preempt(Delay.REQUEST);
     T reply;
     try {
       reply = handler.serve(vfs.get());
@@ -69,7 +67,7 @@ final class FuseRequests {
 
   private void deliver(String opcode, Object arguments, Object reply) {
     answered.merge(opcode, 1L, Long::sum);
-    kernel.preempt();
+    kernel.preempt(Delay.REPLY);
     trace(() -> opcode + " " + arguments + " -> " + reply);
   }
 
@@ -101,32 +99,36 @@ final class FuseRequests {
     return reply.length;
   }
 
-  /** Returns the timeout of the attributes that the calling thread has just received. */
-  Duration attributeTimeout() {
+  @Override
+  public Duration attributeTimeout() {
     return attributeTimeout;
   }
 
-  /** Also stands for a lookup. Returns the length. */
-  long getattr(InodeId inode) throws IOException {
+  @Override
+  public long getattr(InodeId inode) throws IOException {
     return sendForAttributes("GETATTR", inode, mount -> mount.requests().getattr(inode));
   }
 
-  long getattrForRead(InodeId inode, long handle) throws IOException {
+  @Override
+  public long getattrForRead(InodeId inode, long handle) throws IOException {
     return sendForAttributes(
         "GETATTR", inode, mount -> mount.requests().getattrForRead(inode, handle));
   }
 
-  long truncate(InodeId inode, long length) throws IOException {
+  @Override
+  public long truncate(InodeId inode, long length) throws IOException {
     SetAttributes.Builder set =
         SetAttributes.newBuilder().setInode(inode.value()).setLength(length);
     return sendForAttributes("SETATTR", inode, mount -> mount.requests().setattr(set));
   }
 
-  long resetLength(InodeId inode) throws IOException {
+  @Override
+  public long resetLength(InodeId inode) throws IOException {
     return sendForAttributes("SETATTR", inode, mount -> mount.requests().resetLength(inode));
   }
 
-  Opened open(InodeId inode, Flags flags, int thread) throws IOException {
+  @Override
+  public Opened open(InodeId inode, Flags flags, int thread) throws IOException {
     return send(
         "OPEN",
         inode + " " + flags,
@@ -141,11 +143,13 @@ final class FuseRequests {
         });
   }
 
-  void expectRetry(int thread) {
+  @Override
+  public void expectRetry(int thread) {
     vfs.get().paths().expectRetry(thread);
   }
 
-  byte[] read(InodeId inode, long handle, long offset, int count, boolean fillsPages)
+  @Override
+  public byte[] read(InodeId inode, long handle, long offset, int count, boolean fillsPages)
       throws IOException {
     FileRequests.Io io =
         new FileRequests.Io(++lastId, inode, handle, offset, OpenFlags.READ_ONLY, fillsPages);
@@ -160,13 +164,15 @@ final class FuseRequests {
     return Arrays.copyOf(reply.array(), reply.position());
   }
 
-  void write(InodeId inode, Descriptor file, long offset, byte[] bytes) throws IOException {
+  @Override
+  public void write(InodeId inode, Descriptor file, long offset, byte[] bytes) throws IOException {
     FileRequests.Io io =
         new FileRequests.Io(++lastId, inode, file.handle, offset, bits(file.flags), !file.isDirect);
     send("WRITE", io, mount -> mount.requests().write(io, ByteBuffer.wrap(bytes)));
   }
 
-  void writeBack(InodeId inode, long handle, long offset, byte[] bytes) throws IOException {
+  @Override
+  public void writeBack(InodeId inode, long handle, long offset, byte[] bytes) throws IOException {
     send(
         "WRITE",
         inode + " mapped at " + offset,
@@ -177,7 +183,8 @@ final class FuseRequests {
         });
   }
 
-  void fsync(long handle) throws IOException {
+  @Override
+  public void fsync(long handle) throws IOException {
     send(
         "FSYNC",
         handle,
@@ -187,7 +194,8 @@ final class FuseRequests {
         });
   }
 
-  void flush(InodeId inode, long handle) throws IOException {
+  @Override
+  public void flush(InodeId inode, long handle) throws IOException {
     send(
         "FLUSH",
         inode,
@@ -197,7 +205,8 @@ final class FuseRequests {
         });
   }
 
-  void release(long handle) {
+  @Override
+  public void release(long handle) {
     try {
       send(
           "RELEASE",

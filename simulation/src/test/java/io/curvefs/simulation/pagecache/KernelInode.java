@@ -105,8 +105,9 @@ final class KernelInode {
     if (length != newLength) {
       length = newLength;
       Map<Long, Page> beyond = new TreeMap<>(pages.tailMap(newLength / PAGE));
-      kernel.preempt(0.7); // other threads see the new length with the old pages
+      kernel.preempt(Delay.NEW_LENGTH);
       beyond.forEach((index, page) -> truncatePage(index, page, newLength));
+      kernel.preempt(Delay.ZEROED_PAGE);
       dropPages(0, Long.MAX_VALUE);
     }
   }
@@ -233,6 +234,14 @@ final class KernelInode {
       done += part;
     }
     return Arrays.copyOf(bytes, done);
+  }
+
+  /** Returns the byte that a read would get without any request or wait, or -1. */
+  int cachedByte(long offset) {
+    Page page = pages.get(offset / PAGE);
+    return offset < length && page != null && page.isUpToDate
+        ? Byte.toUnsignedInt(page.bytes[(int) (offset % PAGE)])
+        : -1;
   }
 
   private static int partOfPage(long offset, int count) {

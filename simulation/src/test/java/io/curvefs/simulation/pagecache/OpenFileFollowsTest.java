@@ -100,7 +100,7 @@ class OpenFileFollowsTest {
               hosts.cluster.start(
                   reader.mount().process(),
                   () -> {
-                    FuseRequests.Opened open =
+                    KernelRequests.Opened open =
                         reader.kernel().requests().open(hosts.file, Flags.O_RDONLY, 1);
                     KernelInode inode = reader.kernel().inode(hosts.file);
                     if (!open.reply().keepPages()) {

@@ -13,6 +13,8 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.function.Supplier;
 
 /**
@@ -24,7 +26,8 @@ public final class SimulatedKernel implements Kernel {
 
   private final Simulation simulation;
   private final boolean isOld;
-  private final FuseRequests requests;
+  private final KernelRequests requests;
+  private final Consumer<Delay> preemption;
   private final Map<InodeId, KernelInode> inodes = new HashMap<>();
   private long attributeVersion;
   private boolean hasMemoryPressure;
@@ -41,17 +44,26 @@ public final class SimulatedKernel implements Kernel {
    * @param vfs the mount, which is created after its kernel
    */
   public SimulatedKernel(SimulatedProcess process, boolean isOld, Supplier<Vfs> vfs) {
+    this(process, isOld, kernel -> new FuseRequests(kernel, vfs), at -> pauseAtRandom(process, at));
+  }
+
+  SimulatedKernel(
+      SimulatedProcess process,
+      boolean isOld,
+      Function<SimulatedKernel, KernelRequests> mount,
+      Consumer<Delay> preemption) {
     this.process = process;
     this.simulation = process.simulation();
     this.isOld = isOld;
-    this.requests = new FuseRequests(this, vfs);
+    this.preemption = preemption;
+    this.requests = mount.apply(this);
   }
 
   boolean isOld() {
     return isOld;
   }
 
-  FuseRequests requests() {
+  KernelRequests requests() {
     return requests;
   }
 
@@ -71,15 +83,18 @@ public final class SimulatedKernel implements Kernel {
     simulation.count("kernel." + event);
   }
 
-  void preempt() {
-    preempt(0.1);
+  void preempt(Delay where) {
+    preemption.accept(where);
   }
 
-  /** Lets other threads run, with this probability for long enough to serve several requests. */
-  void preempt(double longChance) {
-    Duration max =
-        simulation.chance(longChance) ? Duration.ofMillis(30) : Duration.ofNanos(100_000);
-    process.pause(simulation.between(Duration.ofNanos(1), max));
+  /** Lets other threads run, at times for long enough to serve several requests. */
+  private static void pauseAtRandom(SimulatedProcess process, Delay where) {
+    if (where.longChance > 0) {
+      Simulation simulation = process.simulation();
+      Duration max =
+          simulation.chance(where.longChance) ? Duration.ofMillis(30) : Duration.ofNanos(100_000);
+      process.pause(simulation.between(Duration.ofNanos(1), max));
+    }
   }
 
   /** From now on, clean pages are evicted and dirty ones written back at random. */
@@ -121,7 +136,7 @@ public final class SimulatedKernel implements Kernel {
     if (!inode.hasAttributes()) { // for the permission check
       fetchAttributes(file, () -> requests.getattr(file));
     }
-    FuseRequests.Opened opened = requests.open(file, flags, thread);
+    KernelRequests.Opened opened = requests.open(file, flags, thread);
     if (!opened.reply().keepPages()) {
       inode.dropPages(0, Long.MAX_VALUE);
     }
@@ -153,7 +168,7 @@ public final class SimulatedKernel implements Kernel {
   public void dropPages(InodeId file, long from, long to) {
     KernelInode inode = inodes.get(file);
     if (inode != null) {
-      preempt();
+      preempt(Delay.NOTIFICATION);
       simulation.trace(() -> "KERNEL drops the pages of " + file + " from " + from + " to " + to);
       inode.invalidateAttributes();
       inode.dropPages(from, to - 1);
@@ -164,7 +179,7 @@ public final class SimulatedKernel implements Kernel {
   public void raiseLength(InodeId file, long length) {
     KernelInode inode = inodes.get(file);
     if (inode != null) {
-      preempt();
+      preempt(Delay.NOTIFICATION);
       simulation.trace(() -> "KERNEL raises " + file + " to " + length);
       inode.raiseLength(length);
     }
