@@ -11,12 +11,15 @@ import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 
 /**
  * Programs on all hosts append records to shared logs with O_WRONLY | O_APPEND, while others read
  * and follow them. A record whose close or fsync has succeeded must appear exactly once, whole and
- * in its writer's order, for every later open. Any other may appear once. There are no holes.
+ * in its writer's order, for every later open and read. Any other may appear once. There are no
+ * holes.
  */
 public final class AppendWorkload implements Workload {
   private static final int RECORD_BYTES_MAX = 64 << 10;
@@ -26,6 +29,10 @@ public final class AppendWorkload implements Workload {
   private final Simulation simulation;
   private final Programs programs;
   private final List<LogModel> logs = new ArrayList<>();
+
+  /** The version of a log is the number of its acknowledged records. */
+  private final Map<InodeId, SyncedVersions> synced = new HashMap<>();
+
   private int writers;
 
   public AppendWorkload(Scenario scenario) {
@@ -51,6 +58,7 @@ public final class AppendWorkload implements Workload {
         file.ftruncate(start);
       }
       logs.add(new LogModel(inode, start));
+      synced.put(inode, new SyncedVersions(scenario, inode));
     }
   }
 
@@ -73,6 +81,7 @@ public final class AppendWorkload implements Workload {
     boolean reopens = simulation.chance(0.5);
     for (int opens = reopens ? programs.size(6) : 1; opens > 0; opens--) {
       List<Integer> written = new ArrayList<>();
+      long changedAt = simulation.nanos();
       try (Descriptor file = programs.open(host, log.inode, Flags.O_WRONLY_APPEND)) {
         for (int left = reopens ? 1 : programs.size(12); left > 0; left--) {
           int number = log.add(writer, recordSize());
@@ -81,12 +90,13 @@ public final class AppendWorkload implements Workload {
           written.add(number);
           if (!reopens && simulation.chance(0.3)) {
             file.fsync();
-            acknowledge(log, written);
+            acknowledge(log, written, changedAt);
+            changedAt = simulation.nanos();
           }
           programs.think(host, Duration.ofMillis(reopens ? 10 : 3000));
         }
       }
-      acknowledge(log, written);
+      acknowledge(log, written, changedAt);
     }
   }
 
@@ -97,8 +107,9 @@ public final class AppendWorkload implements Workload {
     return simulation.chance(0.2) ? RECORD_BYTES_MAX : programs.size(RECORD_BYTES_MAX);
   }
 
-  private void acknowledge(LogModel log, List<Integer> written) {
+  private void acknowledge(LogModel log, List<Integer> written, long changedAt) {
     log.acknowledge(written);
+    synced.get(log.inode).onSynced(log.acknowledged().size(), changedAt);
     written.forEach(number -> simulation.count("appends.acknowledged"));
     written.clear();
   }
@@ -113,6 +124,11 @@ public final class AppendWorkload implements Workload {
       log.checkVisible(content.toByteArray(), required);
       for (int left = polls; left > 0; left--) {
         programs.think(host, Duration.ofSeconds(1));
+        int version = synced.get(log.inode).oldestLengthFor(host);
+        if (!hasJournal && version > required.size()) { // provisional offsets may hide records
+          required = log.acknowledged().subList(0, version);
+          simulation.count("appends.followed");
+        }
         readToEnd(file, log, content);
       }
       if (hasJournal) {
