@@ -13,6 +13,7 @@ import io.curvefs.simulation.SimulatedMount;
 import io.curvefs.simulation.pagecache.ScriptedHosts.Host;
 import io.curvefs.simulation.pagecache.ScriptedHosts.Storage;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -252,6 +253,73 @@ class NoticeCostTest {
           assertThat(hosts.timeOf(() -> writeAndSync(written, 0, filled(3, 10))))
               .isLessThan(Duration.ofSeconds(1));
           assertThat(writer.requests() - requests).isEqualTo(1);
+        });
+  }
+
+  @Test
+  void a_crowd_of_ranks_that_extend_a_file_in_turn_keeps_watching_its_growth() {
+    ScriptedHosts.run(
+        hosts -> {
+          List<Descriptor> ranks = new ArrayList<>();
+          while (ranks.size() < 12) {
+            ranks.add(hosts.add().open(hosts.file, Flags.O_RDWR));
+          }
+          Host follower = hosts.add();
+          Descriptor followed = follower.open(hosts.file, Flags.O_RDONLY);
+          hosts.settle();
+          for (int i = 0; i < 6; i++) {
+            writeAndSync(ranks.get(1), 10 * i, filled(1, 10));
+          }
+          assertThat(ranks.get(0).pread(0, PAGE)).isEqualTo(filled(1, 60));
+          assertThat(followed.pread(0, PAGE)).isEqualTo(filled(1, 60));
+          Descriptor latecomer = follower.open(hosts.file, Flags.O_RDWR);
+          assertThat(followed.pread(0, PAGE)).isEqualTo(filled(1, 60));
+
+          writeAndSync(ranks.get(1), 60, filled(2, 10));
+          writeAndSync(ranks.get(0), 70, filled(3, 10));
+          latecomer.pwrite(80, filled(4, 10));
+
+          assertThat(ranks.get(0).pread(60, 10)).isEqualTo(filled(2, 10));
+          assertThat(followed.pread(60, 10)).isEqualTo(filled(2, 10));
+        });
+  }
+
+  @Test
+  void hosts_that_reopen_a_log_for_each_line_get_one_notice_for_each_open() {
+    ScriptedHosts.run(
+        hosts -> {
+          List<Host> all = new ArrayList<>();
+          while (all.size() < 12) {
+            all.add(hosts.add());
+          }
+          hosts.settle();
+          for (int line = 0; line < 5; line++) {
+            for (Host host : all) {
+              try (Descriptor log = host.kernel().open(hosts.file, Flags.O_WRONLY_APPEND, false)) {
+                log.pwrite(0, filled(1, 10));
+              }
+            }
+          }
+          assertThat(all).extracting(Host::notices).allMatch(notices -> notices <= 6);
+        });
+  }
+
+  @Test
+  void a_host_that_has_read_its_log_once_gets_no_notice_for_each_line() {
+    ScriptedHosts.run(
+        hosts -> {
+          Descriptor log = hosts.add().open(hosts.file, Flags.O_WRONLY_APPEND);
+          Host other = hosts.add();
+          other.open(hosts.file, Flags.O_WRONLY_APPEND);
+          other.open(hosts.file, Flags.O_RDONLY).close();
+          hosts.settle();
+          int before = other.notices();
+
+          for (int line = 0; line < 20; line++) {
+            writeAndSync(log, 0, filled(1, 10));
+          }
+
+          assertThat(other.notices() - before).isOne();
         });
   }
 }

@@ -33,7 +33,8 @@ class TruncatedFileTest {
         1,
         cluster -> {
           InodeId file = cluster.create(InodeId.ROOT, "file", FileType.REGULAR);
-          SimulatedMount here = cluster.mount(cluster.simulation.driver(), true);
+          // Without leases, no notice lowers the length before the open.
+          SimulatedMount here = cluster.mount(cluster.simulation.driver(), false);
           kernel = new SimulatedKernel(here.process(), false, this::receiveRequest);
           vfs = new DataMount(here, kernel).vfs();
           SimulatedMount there = cluster.mount(cluster.simulation.driver(), true);

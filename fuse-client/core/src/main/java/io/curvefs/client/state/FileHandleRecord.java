@@ -30,6 +30,11 @@ public record FileHandleRecord(StateRecord record) {
   private static final int FIRST_WRITER = 9;
   private static final int SKIPPED_FLUSH = 10;
 
+  /** Further bits of the field {@link #WRITABLE}, which is 0 for a read-only handle. */
+  private static final int ONLY_WRITES = 2;
+
+  private static final int APPENDS = 4;
+
   public static FileHandleRecord add(
       MountState state, InodeId inode, long handle, int generation, boolean writable) {
     return new FileHandleRecord(
@@ -102,6 +107,19 @@ public record FileHandleRecord(StateRecord record) {
 
   public boolean isWritable() {
     return record.get(WRITABLE) != 0;
+  }
+
+  /** Narrows what a writable handle is known to do. */
+  public void setAccess(boolean onlyWrites, boolean appends) {
+    record.set(WRITABLE, 1 | (onlyWrites ? ONLY_WRITES : 0) | (appends ? APPENDS : 0));
+  }
+
+  public boolean mayRead() {
+    return (record.get(WRITABLE) & ONLY_WRITES) == 0;
+  }
+
+  public boolean mayWriteInPlace() {
+    return isWritable() && (record.get(WRITABLE) & APPENDS) == 0;
   }
 
   public boolean hasWritten() {

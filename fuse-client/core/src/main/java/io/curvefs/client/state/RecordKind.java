@@ -31,11 +31,12 @@ public enum RecordKind {
   // ---- files and directories: 10 to 39; numbers in byte records are little-endian ----
 
   /**
-   * An open file: inode, handle, the inode's generation, and 1 or 0 each for whether it is open for
-   * writing, has written, and has lost data. Then the length that the kernel may have because of
-   * lost data, or 0; 1 if its writes bypass the write-back journal; and the threads that opened it
-   * for writing and that first wrote to it, or 0. The last word is reserved: release 0.9 sets it to
-   * 1 for a removed file whose close did not flush.
+   * An open file: inode, handle, the inode's generation, its access mode (0 for reading, and
+   * otherwise see {@link FileHandleRecord#setAccess}), and 1 or 0 each for whether it has written
+   * and has lost data. Then the length that the kernel may have because of lost data, or 0; 1 if
+   * its writes bypass the write-back journal; and the threads that opened it for writing and that
+   * first wrote to it, or 0. The last word is reserved: release 0.9 sets it to 1 for a removed file
+   * whose close did not flush.
    */
   FILE_HANDLE(10),
 

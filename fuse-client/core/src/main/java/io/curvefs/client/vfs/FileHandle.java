@@ -42,6 +42,9 @@ final class FileHandle {
   /** The last close(2) has failed, so its caller knows that the data is not durable. */
   volatile boolean closeFailed;
 
+  /** Whether the file's {@code FileWatch} counts this handle as a reader. */
+  volatile boolean isWatchedReader;
+
   FileHandle(
       SharedFileState file,
       CachedHandle cached,
@@ -59,6 +62,7 @@ final class FileHandle {
     this.cached = cached;
     this.pageCache = pageCache;
     this.refusesWrites = refusesWrites;
+    this.isWatchedReader = isInherited && saved != null && saved.mayRead();
     this.failuresAtOpen = isInherited ? 0 : data.failures();
     this.inheritsLoss = isInherited && saved != null && saved.hasLostData();
     if (saved != null && saved.hasWritten()) {

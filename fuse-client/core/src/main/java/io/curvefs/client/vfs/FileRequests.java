@@ -197,9 +197,10 @@ public final class FileRequests {
                 new CacheValidity(!opened.lengthChanged(), opened.keepPages()),
                 (flags & ACCESS_MODE) == WRITE_ONLY ? null : () -> vfs.reads().lastKnown(open),
                 appendsAtCommit(flags) && (flags & DIRECT) == 0);
-    if ((flags & ACCESS_MODE) != WRITE_ONLY) {
-      files.remoteChanges.onReaderOpened(open, reply.keepPages());
+    if (open.saved != null && (flags & ACCESS_MODE) != READ_ONLY) {
+      open.saved.setAccess((flags & ACCESS_MODE) == WRITE_ONLY, (flags & APPEND) != 0);
     }
+    files.remoteChanges.onOpened(open, reply.keepPages());
     return reply;
   }
 
@@ -218,7 +219,11 @@ public final class FileRequests {
   }
 
   private void beforeRead(Io read, int bytes) throws IOException {
-    files.remoteChanges.beforeRead(read.inode, read.offset, read.offset + bytes);
+    try {
+      files.remoteChanges.beforeRead(read.inode, read.offset, read.offset + bytes);
+    } catch (ErrorCodeException e) {
+      throw staleReads.onReadFailed(read.inode, e);
+    }
     if (read.usesPageCache) {
       FileHandle open = files.use(read.handle);
       cache

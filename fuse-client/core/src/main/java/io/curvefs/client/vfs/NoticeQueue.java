@@ -5,6 +5,9 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChangeNotice;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.ContentChanges;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -22,13 +25,14 @@ import org.slf4j.LoggerFactory;
  * Applies notices of other hosts' changes on background threads. Each file has at most one running
  * and one queued, into which later ones are merged. Thread-safe.
  *
- * <p>The work waits for the file's reads in flight, so a change gets a thread of its own. The
- * checks of all open files after an election share a few.
+ * <p>The work waits for the file's reads in flight, which may take hours. Only a few files are
+ * worked on at a time, but one that has stalled no longer counts among them.
  */
 final class NoticeQueue {
   private static final Logger log = LoggerFactory.getLogger(NoticeQueue.class);
 
-  private static final int CHECK_THREADS = 4;
+  private static final int ACTIVE_MAX = 8;
+  private static final Duration STALLED_AFTER = Duration.ofMillis(200);
 
   private static final class Work {
     @Nullable ChangeNotice queued;
@@ -37,17 +41,24 @@ final class NoticeQueue {
   }
 
   private final Consumer<ChangeNotice> apply;
-  private final ExecutorService ownThreads;
-  private final ExecutorService checkThreads;
+  private final Scheduler scheduler;
+  private final ExecutorService threads;
   private final Set<InodeId> late = ConcurrentHashMap.newKeySet();
 
   @GuardedBy("this")
   private final Map<InodeId, Work> files = new HashMap<>();
 
+  /** The files that have no thread yet. */
+  @GuardedBy("this")
+  private final Deque<InodeId> waiting = new ArrayDeque<>();
+
+  @GuardedBy("this")
+  private int active;
+
   NoticeQueue(Scheduler scheduler, Consumer<ChangeNotice> apply) {
     this.apply = apply;
-    this.ownThreads = scheduler.newCachedPool("fuse-follow");
-    this.checkThreads = scheduler.newElasticPool("fuse-follow-check", CHECK_THREADS);
+    this.scheduler = scheduler;
+    this.threads = scheduler.newCachedPool("fuse-follow");
   }
 
   /** Returns a future that completes when the notice has been applied. Does not block. */
@@ -57,13 +68,35 @@ final class NoticeQueue {
     if (work == null) {
       work = new Work();
       files.put(inode, work);
-      (notice.getUnknown() ? checkThreads : ownThreads).execute(() -> run(inode));
+      waiting.add(inode);
     }
     if (isLate) {
       late.add(inode);
     }
     work.queued = work.queued == null ? notice : ContentChanges.merge(work.queued, notice);
+    startWaiting();
     return work.queuedDone;
+  }
+
+  private synchronized void startWaiting() {
+    while (active < ACTIVE_MAX && !waiting.isEmpty()) {
+      InodeId inode = waiting.element();
+      CompletableFuture<Boolean> ended = new CompletableFuture<>();
+      ended.thenRun(this::onInactive);
+      threads.execute(
+          () -> {
+            scheduler.completeOnTimeout(ended, false, STALLED_AFTER);
+            run(inode);
+            ended.complete(true);
+          });
+      waiting.remove();
+      active++;
+    }
+  }
+
+  private synchronized void onInactive() {
+    active--;
+    startWaiting();
   }
 
   /** Whether a file has a notice to apply that its writer may no longer be waiting for. */

@@ -429,6 +429,7 @@ final class OpenFiles {
           }
         }
       }
+      remoteChanges.onReleased(released);
       namespace.close(inode);
       if (last) {
         released.progress().onLastClose();

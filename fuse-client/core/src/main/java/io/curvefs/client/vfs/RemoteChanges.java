@@ -7,6 +7,7 @@ import io.curvefs.client.meta.session.FileWatch;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.WatchClient;
 import io.curvefs.client.pagecache.PageCache;
+import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChangeNotice;
@@ -65,16 +66,21 @@ final class RemoteChanges {
 
   // ---- requests ----
 
-  /** Records a handle that can read, before the reply to its open. */
-  void onReaderOpened(FileHandle open, boolean keepsPages) throws ErrorCodeException {
+  /** Records a program's handle, before the reply to its open. */
+  void onOpened(FileHandle open, boolean keepsPages) throws ErrorCodeException {
     InodeId inode = open.data.inode();
     FileWatch watch = watches.watchOf(inode);
-    if (watch == null) {
+    FileHandleRecord access = open.saved;
+    if (watch == null || access == null) {
       return;
     }
-    watches.awaitFirstLease(inode);
-    boolean hasPages = keepsPages && cache.versions().mayHavePages(inode);
-    long widening = watch.addReader(open.cached.openedVersion(), hasPages);
+    long widening = access.mayWriteInPlace() ? watch.addWriterInPlace() : FileWatch.COVERED;
+    if (access.mayRead()) {
+      watches.awaitFirstLease(inode);
+      boolean hasPages = keepsPages && cache.versions().mayHavePages(inode);
+      widening = Math.max(widening, watch.addReader(open.cached.openedVersion(), hasPages));
+      open.isWatchedReader = true;
+    }
     if (widening != FileWatch.COVERED) {
       watches.widen(
           inode,
@@ -84,6 +90,14 @@ final class RemoteChanges {
             fetch(inode);
             cache.kernel().runIdle(() -> apply(notice(inode).setUnknown(true).build()));
           });
+    }
+  }
+
+  /** Call it while the file still counts as open. */
+  void onReleased(FileHandle open) {
+    FileWatch watch = open.isWatchedReader ? watches.watchOf(open.data.inode()) : null;
+    if (watch != null) {
+      watch.removeReader();
     }
   }
 
@@ -208,7 +222,10 @@ final class RemoteChanges {
       cache.dropPages(inode);
     }
     FileWatch watch = watches.watchOf(inode);
-    if (watch != null && (isPostponed || watch.missesGrowth()) && refreshing.add(inode)) {
+    if (watch != null
+        && watch.isRead()
+        && (isPostponed || watch.missesGrowth())
+        && refreshing.add(inode)) {
       meta.scheduler().after(LENGTH_REFRESH).execute(() -> refreshLength(inode));
     }
   }

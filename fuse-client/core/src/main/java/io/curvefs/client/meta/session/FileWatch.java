@@ -1,5 +1,6 @@
 package io.curvefs.client.meta.session;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.proto.ChangeNotice;
 import io.curvefs.proto.FileSpan;
@@ -21,9 +22,16 @@ public final class FileWatch {
   /** A file that has grown more often than this is busy. */
   private static final int GROWTHS_MAX = 2;
 
-  /** Whether a program has opened the file for reading. Until then, notices need no work. */
+  /** The handles of programs that can read. Without any, notices need no work. */
   @GuardedBy("this")
-  private boolean isRead;
+  private int readers;
+
+  /**
+   * Whether a handle may write at an offset of its choice. Such a write can raise the kernel's
+   * length over cached zeros that another host has filled, so the growth must stay watched.
+   */
+  @GuardedBy("this")
+  private boolean isWrittenInPlace;
 
   @GuardedBy("this")
   private FileSpan span = FileSpans.ALL;
@@ -63,12 +71,12 @@ public final class FileWatch {
   }
 
   public synchronized boolean isRead() {
-    return isRead;
+    return readers > 0;
   }
 
   /** Whether the file's length can change without a notice, although it has readers. */
   public synchronized boolean missesGrowth() {
-    return isRead && (!watchesGrowth || confirmed != widenings);
+    return isRead() && (!watchesGrowth || confirmed != widenings);
   }
 
   /**
@@ -78,24 +86,41 @@ public final class FileWatch {
    * @param hasPages whether the kernel may have kept pages from before the file was opened
    * @return {@link #COVERED}, or the argument for {@link WatchClient#widen}
    */
+  @CanIgnoreReturnValue
   public synchronized long addReader(long dataVersion, boolean hasPages) {
-    if (!isRead && hasPages) {
+    if (!isRead() && hasPages) {
       usedBegin = 0;
       usedEnd = Long.MAX_VALUE;
     }
-    if ((!isRead && !watchesGrowth) || noticedVersion > dataVersion) {
+    boolean isNarrowed = !watchesGrowth || !span.equals(FileSpans.ALL);
+    if ((!isRead() && isNarrowed) || noticedVersion > dataVersion) {
       watchesGrowth = true;
       widen();
     }
-    isRead = true;
+    readers++;
     return unconfirmed();
+  }
+
+  public synchronized void removeReader() {
+    readers--;
+  }
+
+  /** Records a handle that does not only append. The result is as for {@link #addReader}. */
+  @CanIgnoreReturnValue
+  public synchronized long addWriterInPlace() {
+    isWrittenInPlace = true;
+    if (isRead() && !watchesGrowth) {
+      watchesGrowth = true;
+      widen();
+    }
+    return isRead() ? unconfirmed() : COVERED;
   }
 
   /** Records bytes that are about to be read or cached. The result is as for {@link #addReader}. */
   public synchronized long use(long begin, long end) {
     usedBegin = Math.min(usedBegin, begin);
     usedEnd = Math.max(usedEnd, end);
-    if (isRead && (begin < span.getBegin() || end > span.getEnd())) {
+    if (isRead() && (begin < span.getBegin() || end > span.getEnd())) {
       widen();
     }
     return unconfirmed();
@@ -119,13 +144,13 @@ public final class FileWatch {
   /** Narrows the watch so that it omits similar changes, and returns whether there are readers. */
   synchronized boolean onNotice(ChangeNotice notice) {
     noticedVersion = notice.getFile().getDataVersion();
-    if (!isRead) {
+    if (!isRead()) {
       if (notice.hasGrown() || notice.getOverwrittenCount() > 0) {
         clear();
       }
       return false;
     }
-    if (notice.hasGrown() && ++growths > GROWTHS_MAX && notice.getCrowded()) {
+    if (notice.hasGrown() && ++growths > GROWTHS_MAX && notice.getCrowded() && !isWrittenInPlace) {
       watchesGrowth = false;
     }
     if (!notice.getTruncated()) { // the file may grow into that range again

@@ -2,11 +2,14 @@ package io.curvefs.client.meta.session;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.StateRecord;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.NoticeAcknowledgement;
 import io.curvefs.proto.OpenInode;
+import io.curvefs.proto.Watch;
 import io.curvefs.runtime.concurrent.Stripes;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.time.Scheduler;
@@ -118,6 +121,16 @@ final class OpenFileTracker {
     for (RecordKind kind : List.of(RecordKind.FILE_HANDLE, RecordKind.HELD_FILE)) {
       state.inherited(kind).forEach(record -> inherit(new InodeId(record.get(0))));
     }
+    for (StateRecord record : state.inherited(RecordKind.FILE_HANDLE)) {
+      FileHandleRecord handle = new FileHandleRecord(record);
+      FileWatch watch = Objects.requireNonNull(watchOf(handle.inode()));
+      if (handle.mayWriteInPlace()) {
+        watch.addWriterInPlace();
+      }
+      if (handle.mayRead()) {
+        watch.addReader(0, true);
+      }
+    }
   }
 
   /** Records an open of an earlier worker, which may or may not have reported it. */
@@ -126,7 +139,6 @@ final class OpenFileTracker {
     synchronized (stripe) {
       opened(inode, lastNumber.incrementAndGet());
       stripe.unreported.add(inode);
-      Objects.requireNonNull(watchOf(inode)).addReader(0, true); // the records do not tell
     }
   }
 
@@ -158,14 +170,21 @@ final class OpenFileTracker {
     }
   }
 
-  NoticeAcknowledgement acknowledgement(InodeId inode, long noticeNumber) {
+  /**
+   * A file whose close is not reported yet gets an empty watch, unless an open in flight could take
+   * over its number.
+   */
+  synchronized NoticeAcknowledgement acknowledgement(InodeId inode, long noticeNumber) {
     NoticeAcknowledgement.Builder done =
         NoticeAcknowledgement.newBuilder().setInode(inode.value()).setNoticeNumber(noticeNumber);
     OpenStripe stripe = stripes.of(inode);
     synchronized (stripe) {
       OpenState state = stripe.open.get(inode);
+      Long closedNumber = closed.get(inode);
       if (state != null) {
         done.setWatch(state.watch.toMessage().setOpenNumber(state.lastNumber));
+      } else if (closedNumber != null && inFlightOpens.floor(closedNumber) == null) {
+        done.setWatch(Watch.newBuilder().setOpenNumber(closedNumber));
       }
     }
     return done.build();
