@@ -146,6 +146,7 @@ final class MetricHelpTexts {
       curvefs.group.open.files Files that some mount holds open; 0 unless this server leads.
       curvefs.group.name.waits Attempts to rename, remove or reuse a name that another kernel cached.
       curvefs.group.recalls Recalls of metadata leases, counted once for each holder.
+      curvefs.group.notices Notices of a change to an open file, counted once for each other mount that watches it.
       curvefs.group.recall.waits Changes that waited for a lease recall.
       curvefs.group.recall.wait.seconds Total time that changes waited for lease recalls.
       curvefs.group.recall.timeouts Lease holders that did not acknowledge a recall in time.
