@@ -19,7 +19,9 @@ import java.util.Deque;
 import java.util.HexFormat;
 import java.util.List;
 import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Nested;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -74,6 +76,7 @@ class OldKernelTest {
   private static Python guest;
   private static Python host;
   private static Path outside;
+  private static Path outsideWithoutNotices;
   private static Node store;
 
   @BeforeAll
@@ -105,19 +108,32 @@ class OldKernelTest {
   }
 
   private static void mountOutside(Testbed testbed, String source) throws IOException {
-    outside = Files.createDirectory(testbed.directory().resolve("outside.mount"));
-    Program mount =
-        new Program(
-            testbed.launcher("outside"),
-            testbed.directory().resolve("outside"),
-            "mounted",
-            line("mount", source, outside, "--foreground", "-o", "cache_size=0,mount_wait=120"));
-    mount.start();
-    CLEANUPS.push(() -> Shell.run("umount", "--lazy", "--no-canonicalize", outside));
-    CLEANUPS.push(mount::kill);
+    outside = mountOutside(testbed, source, "outside", "");
+    outsideWithoutNotices = mountOutside(testbed, source, "unleased", ",noleases");
     host = new Python(RealPageCache.DEFINITIONS);
     CLEANUPS.push(host::close);
     host.run("os.chdir('" + outside + "')");
+  }
+
+  private static Path mountOutside(Testbed testbed, String source, String name, String options)
+      throws IOException {
+    Path root = Files.createDirectory(testbed.directory().resolve(name + ".mount"));
+    Program mount =
+        new Program(
+            testbed.launcher("outside"),
+            testbed.directory().resolve(name),
+            "mounted",
+            line(
+                "mount",
+                source,
+                root,
+                "--foreground",
+                "-o",
+                "cache_size=0,mount_wait=120" + options));
+    mount.start();
+    CLEANUPS.push(() -> Shell.run("umount", "--lazy", "--no-canonicalize", root));
+    CLEANUPS.push(mount::kill);
+    return root;
   }
 
   /** The bind mounts let the user run a build that is in a private directory. */
@@ -126,11 +142,13 @@ class OldKernelTest {
         """
         ip address add %1$s dev eth0
         ip link set eth0 up
-        mkdir /run/{train,checkout,lib}
+        mkdir /run/{train,unleased,checkout,lib}
         mount --bind %2$s /run/checkout
         mount --bind "$CURVEFS_LIB" /run/lib
         XDG_CONFIG_HOME=%3$s/config %2$s/bin/mount.curvefs %4$s /run/train \
           -o allow_writeback,cache_dir=/var/cache/curvefs,log_file=%3$s/guest.log,mount_wait=120
+        XDG_CONFIG_HOME=%3$s/config %2$s/bin/mount.curvefs %4$s /run/unleased \
+          -o noleases,cache_size=0,log_file=%3$s/guest-unleased.log,mount_wait=120
         chmod 1777 /run/train
         """;
     inGuest(ROOT, script.formatted(NamespaceNetwork.GUEST_ADDRESS, Checkout.HOME, shared, source));
@@ -356,17 +374,39 @@ class OldKernelTest {
     assertThat(outside("cksum < saves/model")).isEqualTo(checksum);
   }
 
-  @Nested
-  class PageCacheOfTheGuest extends RealPageCache {
-    PageCacheOfTheGuest() {
-      super(guest, host, store);
+  /** The tested kernel's mount gets no notices, which would hide what it does with old pages. */
+  abstract static class WithoutNotices extends RealPageCache {
+    private final Python tested;
+    private final String root;
+
+    WithoutNotices(Python tested, Python other, String root) {
+      super(tested, other, store);
+      this.tested = tested;
+      this.root = root;
+    }
+
+    @BeforeEach
+    void enterTheMountWithoutLeases() {
+      tested.run("usual = os.getcwd(); os.chdir('" + root + "')");
+    }
+
+    @AfterEach
+    void leaveIt() {
+      tested.run("os.chdir(usual)");
     }
   }
 
   @Nested
-  class PageCacheOfThisKernel extends RealPageCache {
+  class PageCacheOfTheGuest extends WithoutNotices {
+    PageCacheOfTheGuest() {
+      super(guest, host, "/run/unleased");
+    }
+  }
+
+  @Nested
+  class PageCacheOfThisKernel extends WithoutNotices {
     PageCacheOfThisKernel() {
-      super(host, guest, store);
+      super(host, guest, outsideWithoutNotices.toString());
     }
   }
 

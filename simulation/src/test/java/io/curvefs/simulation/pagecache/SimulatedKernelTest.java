@@ -63,7 +63,8 @@ class SimulatedKernelTest {
     }
 
     private Host mount(InodeId file, boolean isOld) throws Exception {
-      SimulatedMount mount = cluster.mount(cluster.simulation.driver(), true);
+      // Without leases, no notice hides what the kernel does with old pages.
+      SimulatedMount mount = cluster.mount(cluster.simulation.driver(), false);
       AtomicReference<Vfs> vfs = new AtomicReference<>();
       SimulatedKernel kernel = new SimulatedKernel(mount.process(), isOld, vfs::get);
       vfs.set(new DataMount(mount, kernel).vfs());
