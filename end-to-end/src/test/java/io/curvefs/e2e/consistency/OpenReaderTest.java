@@ -160,11 +160,8 @@ class OpenReaderTest extends SharedMappings {
       assertThat(delays).isOne();
       assertThat(statted.reader.answer()).as("after fstat").isEqualTo("m*" + LENGTH);
       assertThat(synced.reader.answer()).as("after fsync").isEqualTo("m*" + LENGTH);
-      statted.fill('n', LENGTH); // the writer waits again only once the mount has caught up
-      Await.until(
-          "the next change",
-          Duration.ofSeconds(25),
-          () -> statted.reader.ask("load(pages, 0, 1)").equals("n*1"));
+      statted.fill('n', LENGTH);
+      assertThat(statted.reader.ask("load(pages, 0, 1)")).as("the next change").isEqualTo("n*1");
     }
   }
 

@@ -26,8 +26,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Invariant: a change is <i>settled</i> only when each session that watches it has acknowledged
  * it, has been silent for a lease period, or has left a notice of the file unacknowledged for that
- * long. Changes and responses take their numbers from one sequence, so the acknowledgement of a
- * response covers the file's changes with smaller numbers.
+ * long since its return. Changes and responses take their numbers from one sequence, so the
+ * acknowledgement of a response covers the file's changes with smaller numbers.
  */
 public final class ChangeNotices {
   /** If more sessions watch the end of a file, they are advised to request its length instead. */
@@ -85,8 +85,9 @@ public final class ChangeNotices {
   public void onFullReport(SessionId session, Collection<FileKey> open) {
     CompletableFuture<@Nullable Void> woken;
     synchronized (this) {
-      Watcher watcher = watchers.computeIfAbsent(session, absent -> new Watcher());
-      watcher.heardAt = nanoTime.getAsLong();
+      Watcher watcher =
+          watchers.computeIfAbsent(session, absent -> new Watcher(nanoTime.getAsLong()));
+      onHeard(watcher);
       watcher.narrowed.clear();
       long number = ++lastNumber;
       for (FileKey file : open) {
@@ -166,7 +167,7 @@ public final class ChangeNotices {
       if (watcher == null) {
         return;
       }
-      watcher.heardAt = nanoTime.getAsLong();
+      onHeard(watcher);
       watcher.onReceived(received);
       watcher.woken = woken;
       if (!watcher.hasNotices()) {
@@ -174,6 +175,14 @@ public final class ChangeNotices {
       }
     }
     woken.complete(null);
+  }
+
+  private void onHeard(Watcher watcher) {
+    long now = nanoTime.getAsLong();
+    if (now - watcher.heardAt >= periodNanos) {
+      watcher.returnedAt = now;
+    }
+    watcher.heardAt = now;
   }
 
   /** Adds a session's notices to the response to its poll. The caller adds their inodes. */
@@ -259,7 +268,7 @@ public final class ChangeNotices {
     for (Map.Entry<SessionId, Debt> entry : changed.debts.entrySet()) {
       Debt debt = entry.getValue();
       if (debt.first <= waiter.number
-          && now - debt.since < periodNanos
+          && Math.min(now - debt.since, now - debt.watcher.returnedAt) < periodNanos
           && now - debt.watcher.heardAt < periodNanos
           && !entry.getKey().equals(waiter.writer)) {
         return false;

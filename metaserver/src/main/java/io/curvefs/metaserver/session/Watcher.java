@@ -25,6 +25,9 @@ final class Watcher {
   final Map<FileKey, Watch> narrowed = new HashMap<>();
   long heardAt;
 
+  /** When the session last polled after a silence of a whole lease period. */
+  long returnedAt;
+
   /** Completes the session's poll. */
   CompletableFuture<@Nullable Void> woken = new CompletableFuture<>();
 
@@ -34,6 +37,11 @@ final class Watcher {
   private final Map<FileKey, ChangeNotice> sent = new LinkedHashMap<>();
 
   private long sentNumber;
+
+  Watcher(long now) {
+    heardAt = now;
+    returnedAt = now;
+  }
 
   Watch watchOf(FileKey file, long openNumber) {
     Watch watch = narrowed.get(file);

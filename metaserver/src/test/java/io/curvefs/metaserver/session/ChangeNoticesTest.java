@@ -153,6 +153,17 @@ class ChangeNoticesTest {
   }
 
   @Test
+  void a_watcher_that_returns_is_awaited_again_although_it_owes_an_old_notice() {
+    overwrite(FILE, 0, 10);
+    now += 2 * LEASE.toNanos();
+    poll(0);
+
+    long number = overwrite(FILE, 0, 10);
+
+    assertThat(settled(number)).isNotDone();
+  }
+
+  @Test
   void a_silent_watcher_delays_changes_until_its_lease_ends() {
     now = LEASE.toNanos() - 1;
     long number = overwrite(FILE, 0, 10);
@@ -167,6 +178,8 @@ class ChangeNoticesTest {
   void a_watcher_that_polls_but_does_not_acknowledge_delays_only_that_file_and_once() {
     opens.open(file(8), READER, 1);
     overwrite(FILE, 0, 10);
+    now = LEASE.toNanos() / 2;
+    poll(0);
     now = LEASE.toNanos();
     assertThat(poll(0).getNoticesCount()).isEqualTo(1);
 

@@ -155,8 +155,13 @@ final class RemoteChanges {
     if (!needsRequests(inode)) {
       return null;
     }
+    boolean wasBehind = isBehind(inode);
     Attributes now = current(inode);
-    if (isBehind(inode) && !cache.versions().isCurrent(now)) {
+    if (!watches.isCurrent(inode)) {
+      watches.awaitCurrent(inode); // or the next writer would not wait for this mount either
+      now = current(inode);
+    }
+    if (wasBehind && !cache.versions().isCurrent(now)) {
       pending.show(now);
       cache.dropPagesBriefly(inode);
     }

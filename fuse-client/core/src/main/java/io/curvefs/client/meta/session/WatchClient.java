@@ -26,6 +26,8 @@ import org.jspecify.annotations.Nullable;
  */
 public final class WatchClient implements AutoCloseable {
   private static final Duration ACKNOWLEDGEMENT_TIMEOUT = Duration.ofSeconds(8);
+  private static final Duration RENEWAL_WAIT_MAX = Duration.ofSeconds(2);
+  private static final Duration RENEWAL_CHECK_PAUSE = Duration.ofMillis(10);
   private static final Duration FAILED_PAUSE = Duration.ofMillis(500);
 
   /** Brings the caches of a file that has readers up to date. */
@@ -96,6 +98,14 @@ public final class WatchClient implements AutoCloseable {
   public void awaitFirstLease(InodeId inode) throws ErrorCodeException {
     if (!isCurrent(inode)) {
       RpcFutures.await(scheduler, meta.firstLeaseAttempt(routes.groupOf(inode)));
+    }
+  }
+
+  /** Waits briefly until {@link #isCurrent}. Call it only while the metaservers respond. */
+  public void awaitCurrent(InodeId inode) {
+    Deadline deadline = Deadline.in(scheduler, RENEWAL_WAIT_MAX);
+    while (!isCurrent(inode) && !deadline.hasPassed()) {
+      scheduler.pause(RENEWAL_CHECK_PAUSE);
     }
   }
 
