@@ -63,6 +63,7 @@ class DefragmenterTest {
   private InodeId root;
   private String fileSystem;
   private MetaClient meta;
+  private final SimpleMeterRegistry registry = new SimpleMeterRegistry();
   private NamespaceClient namespace;
 
   /** Runs when copied blocks are flushed: between copy and commit. */
@@ -95,7 +96,7 @@ class DefragmenterTest {
     mount = new LocalVolumeMount(cluster, fileSystem);
     vfs = mount.vfs;
     root = vfs.root();
-    meta = cluster.connect(fileSystem, MetaOptions.DEFAULTS, new SimpleMeterRegistry());
+    meta = cluster.connect(fileSystem, MetaOptions.DEFAULTS, registry);
     namespace = new NamespaceClient(meta, MetaOptions.DEFAULTS);
   }
 
@@ -228,15 +229,24 @@ class DefragmenterTest {
             });
   }
 
+  private void remount() throws IOException {
+    mount.close();
+    mount = new LocalVolumeMount(cluster, fileSystem);
+    vfs = mount.vfs;
+  }
+
   /**
    * Remounts, and returns the number of Raft entries. A mount that has written returns its spare
    * blocks a few seconds later, which would add an entry.
    */
   private double entriesAfterRemount() throws IOException {
-    mount.close();
-    mount = new LocalVolumeMount(cluster, fileSystem);
-    vfs = mount.vfs;
+    remount();
     return entries();
+  }
+
+  /** Counts the defragmenter's requests. The renewals of its write intents depend on its speed. */
+  private double requests(String operation) {
+    return registry.get("curvefs.meta.requests").tag("operation", operation).counter().count();
   }
 
   private static double entries() {
@@ -258,9 +268,9 @@ class DefragmenterTest {
     assertThat(found.extents()).isGreaterThanOrEqualTo(20);
     assertThat(found.bytesToMove()).isEqualTo(196 * 4096).isEqualTo(found.bytes());
 
-    double entries = entriesAfterRemount();
+    remount();
     FragmentationTotals after = defragment();
-    assertThat(entries() - entries).as("reserve, commit and the end of the intents").isEqualTo(3);
+    assertThat(List.of(requests("RESERVE"), requests("COMMIT_BLOCKS"))).containsOnly(1.0);
     assertThat(ends)
         .singleElement()
         .satisfies(
@@ -438,10 +448,10 @@ class DefragmenterTest {
     vfs.handles().release(file.handle());
     mount.meta.opens().reportNow();
     assertThat(chunk(inode, 1)).as("pieces of the second chunk").hasSizeGreaterThan(1);
-    double entries = entriesAfterRemount();
+    remount();
     FragmentationTotals after = defragment();
     assertThat(ends).containsExactly(new DefragResult("/f", DefragResult.DefragOutcome.MOVED, ""));
-    assertThat(entries() - entries).as("of two chunks, and the end of the intents").isEqualTo(5);
+    assertThat(List.of(requests("RESERVE"), requests("COMMIT_BLOCKS"))).containsOnly(2.0);
     assertThat(after.extents()).isEqualTo(1);
     assertThat(chunk(inode, 1)).hasSize(1);
     assertContent(inode, content);
