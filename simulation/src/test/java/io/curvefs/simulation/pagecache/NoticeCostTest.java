@@ -285,6 +285,33 @@ class NoticeCostTest {
   }
 
   @Test
+  void an_appender_in_a_crowd_that_starts_to_write_in_place_exposes_no_zeros() {
+    ScriptedHosts.run(
+        hosts -> {
+          Descriptor writer = hosts.add().open(hosts.file, Flags.O_RDWR);
+          for (int i = 0; i < 9; i++) {
+            hosts.add().open(hosts.file, Flags.O_RDONLY);
+          }
+          Host late = hosts.add();
+          Descriptor appender = late.open(hosts.file, Flags.O_WRONLY_APPEND);
+          Descriptor reader = late.open(hosts.file, Flags.O_RDONLY);
+          hosts.settle();
+          for (int i = 0; i < 6; i++) {
+            writeAndSync(writer, 10 * i, filled(1, 10));
+          }
+          assertThat(reader.pread(0, PAGE)).isEqualTo(filled(1, 60));
+          writeAndSync(writer, 60, filled(2, 10));
+
+          KernelInode inode = late.kernel().inode(hosts.file);
+          Descriptor afterFcntl =
+              new Descriptor(late.kernel(), inode, Flags.O_RDWR, appender.handle, true);
+          afterFcntl.pwrite(PAGE, filled(3, 10));
+
+          assertThat(reader.pread(60, 10)).isEqualTo(filled(2, 10));
+        });
+  }
+
+  @Test
   void hosts_that_reopen_a_log_for_each_line_get_one_notice_for_each_open() {
     ScriptedHosts.run(
         hosts -> {

@@ -256,7 +256,11 @@ public final class FileRequests {
 
   /** Serves write(2), and returns the number of bytes written. */
   public int write(Io write, ByteBuffer src) throws IOException {
-    CachedHandle handle = files.get(write.handle).cached;
+    FileHandle open = files.get(write.handle);
+    if (!write.has(APPEND)) {
+      files.remoteChanges.beforeWriteInPlace(open);
+    }
+    CachedHandle handle = open.cached;
     KernelWrite.Store store = () -> store(write, handle, src);
     KernelWrite request =
         new KernelWrite(handle, write.id, write.offset, src.remaining(), write.appends(), store);

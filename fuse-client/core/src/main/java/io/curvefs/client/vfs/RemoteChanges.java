@@ -112,6 +112,22 @@ final class RemoteChanges {
     }
   }
 
+  /** Must precede each write without O_APPEND, because fcntl(2) can clear that flag. */
+  void beforeWriteInPlace(FileHandle open) throws ErrorCodeException {
+    FileHandleRecord access = open.saved;
+    if (access == null || access.mayWriteInPlace()) {
+      return;
+    }
+    InodeId inode = open.data.inode();
+    FileWatch watch = watches.watchOf(inode);
+    long widening = watch == null ? FileWatch.COVERED : watch.addWriterInPlace();
+    if (watch != null && widening != FileWatch.COVERED) {
+      watches.widen(inode, watch, widening, () -> fetch(inode));
+      cache.dropPagesBriefly(inode);
+    }
+    access.setAccess(!access.mayRead(), /* appends= */ false);
+  }
+
   /** Must precede each write that leaves its data in the kernel's cache. */
   void beforeBufferedWrite(InodeId inode, long begin, long end) throws ErrorCodeException {
     FileWatch watch = watches.watchOf(inode);
@@ -157,6 +173,7 @@ final class RemoteChanges {
     }
     boolean wasBehind = isBehind(inode);
     Attributes now = current(inode);
+    wasBehind |= isBehind(inode);
     if (!watches.isCurrent(inode)) {
       watches.awaitCurrent(inode); // or the next writer would not wait for this mount either
       now = current(inode);

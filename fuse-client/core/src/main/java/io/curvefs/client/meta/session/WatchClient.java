@@ -53,6 +53,8 @@ public final class WatchClient implements AutoCloseable {
   /** Until when each group's writers wait for this mount, on the boot clock. */
   private final Map<RaftGroupId, Long> awaitedUntil = new ConcurrentHashMap<>();
 
+  private final Map<RaftGroupId, Deadline> renewalWaits = new ConcurrentHashMap<>();
+
   /** The numbers to acknowledge. A group is present while it has a request in flight. */
   @GuardedBy("this")
   private final Map<RaftGroupId, Map<InodeId, Long>> due = new HashMap<>();
@@ -101,9 +103,14 @@ public final class WatchClient implements AutoCloseable {
     }
   }
 
-  /** Waits briefly until {@link #isCurrent}. Call it only while the metaservers respond. */
-  public void awaitCurrent(InodeId inode) {
-    Deadline deadline = Deadline.in(scheduler, RENEWAL_WAIT_MAX);
+  /**
+   * Waits briefly until {@link #isCurrent}. All calls share one timeout until the lease is renewed,
+   * so call it only once the group's leader has responded.
+   */
+  public void awaitCurrent(InodeId inode) throws ErrorCodeException {
+    Deadline deadline =
+        renewalWaits.computeIfAbsent(
+            routes.groupOf(inode), group -> Deadline.in(scheduler, RENEWAL_WAIT_MAX));
     while (!isCurrent(inode) && !deadline.hasPassed()) {
       scheduler.pause(RENEWAL_CHECK_PAUSE);
     }
@@ -148,6 +155,7 @@ public final class WatchClient implements AutoCloseable {
     }
     if (reply.getLeaseMillis() > 0 && !reply.getHasMoreNotices()) {
       awaitedUntil.put(group, leaseEnd);
+      renewalWaits.remove(group);
     }
   }
 
