@@ -64,7 +64,7 @@ def store(address, data):
 
 def compare(offset, actual, expected):
     if actual != expected:
-        wrong = [i for i, pair in enumerate(zip(actual, expected)) if pair[0] != pair[1]]
+        wrong = [i for i, pair in enumerate(zip(actual, expected, strict=False)) if pair[0] != pair[1]]
         detail = wrong and (f'; {len(wrong)} differ, from {offset + wrong[0]} to {offset + wrong[-1]}:'
                             f' {actual[wrong[0]:][:8].hex()} instead of {expected[wrong[0]:][:8].hex()}')
         raise AssertionError(f'{len(actual)} bytes of {len(expected)}{detail or ""}')
