@@ -142,13 +142,11 @@ class OldKernelTest {
         """
         ip address add %1$s dev eth0
         ip link set eth0 up
-        mkdir /run/{train,unleased,checkout,lib}
+        mkdir /run/{train,checkout,lib}
         mount --bind %2$s /run/checkout
         mount --bind "$CURVEFS_LIB" /run/lib
         XDG_CONFIG_HOME=%3$s/config %2$s/bin/mount.curvefs %4$s /run/train \
           -o allow_writeback,cache_dir=/var/cache/curvefs,log_file=%3$s/guest.log,mount_wait=120
-        XDG_CONFIG_HOME=%3$s/config %2$s/bin/mount.curvefs %4$s /run/unleased \
-          -o noleases,cache_size=0,log_file=%3$s/guest-unleased.log,mount_wait=120
         chmod 1777 /run/train
         """;
     inGuest(ROOT, script.formatted(NamespaceNetwork.GUEST_ADDRESS, Checkout.HOME, shared, source));
@@ -374,39 +372,32 @@ class OldKernelTest {
     assertThat(outside("cksum < saves/model")).isEqualTo(checksum);
   }
 
-  /** The tested kernel's mount gets no notices, which would hide what it does with old pages. */
-  abstract static class WithoutNotices extends RealPageCache {
-    private final Python tested;
-    private final String root;
+  @Nested
+  class PageCacheOfTheGuest extends RealPageCache {
+    PageCacheOfTheGuest() {
+      super(guest, host, store);
+    }
 
-    WithoutNotices(Python tested, Python other, String root) {
-      super(tested, other, store);
-      this.tested = tested;
-      this.root = root;
+    @Override
+    protected boolean getsNotices() {
+      return true;
+    }
+  }
+
+  @Nested
+  class PageCacheOfThisKernel extends RealPageCache {
+    PageCacheOfThisKernel() {
+      super(host, guest, store);
     }
 
     @BeforeEach
     void enterTheMountWithoutLeases() {
-      tested.run("usual = os.getcwd(); os.chdir('" + root + "')");
+      host.run("os.chdir('" + outsideWithoutNotices + "')");
     }
 
     @AfterEach
     void leaveIt() {
-      tested.run("os.chdir(usual)");
-    }
-  }
-
-  @Nested
-  class PageCacheOfTheGuest extends WithoutNotices {
-    PageCacheOfTheGuest() {
-      super(guest, host, "/run/unleased");
-    }
-  }
-
-  @Nested
-  class PageCacheOfThisKernel extends WithoutNotices {
-    PageCacheOfThisKernel() {
-      super(host, guest, outsideWithoutNotices.toString());
+      host.run("os.chdir('" + outside + "')");
     }
   }
 

@@ -72,6 +72,11 @@ public abstract class PageCacheContract {
 
   protected abstract Host there();
 
+  /** Whether notices of other hosts' changes refresh the tested kernel's old pages and lengths. */
+  protected boolean getsNotices() {
+    return false;
+  }
+
   /** Whether the tested kernel is at least this release of Linux 6. */
   protected abstract boolean isAtLeast(int minor);
 
@@ -122,7 +127,7 @@ public abstract class PageCacheContract {
         () -> {
           int old = cached(Flags.O_RDONLY, 5000);
           writeThere(0, 'b', 5000);
-          assertThat(read(here(), old)).isEqualTo("a*5000");
+          assertThat(read(here(), old)).isEqualTo(getsNotices() ? "b*5000" : "a*5000");
 
           here().reopen(old);
           assertThat(read(here(), old)).isEqualTo("b*5000");
@@ -168,9 +173,9 @@ public abstract class PageCacheContract {
           writeThere(100, 'b', PAGE);
           pause(ATTRIBUTES_EXPIRE);
 
-          assertThat(here().load(mapping, PAGE, 1)).isEqualTo(SIGBUS);
+          assertThat(here().load(mapping, PAGE, 1)).isEqualTo(getsNotices() ? "b*1" : SIGBUS);
           assertThat(here().sendfile(descriptor))
-              .isEqualTo(isAtLeast(5) ? "a*100" : "a*100 b*4096");
+              .isEqualTo(isAtLeast(5) && !getsNotices() ? "a*100" : "a*100 b*4096");
           assertThat(read(here(), descriptor)).isEqualTo("a*100 b*4096");
           assertThat(here().load(mapping, PAGE, 1)).isEqualTo("b*1");
         });
@@ -184,7 +189,8 @@ public abstract class PageCacheContract {
           writeThere(100, 'b', 100);
 
           here().pwrite(descriptor, 200, 'c', 100);
-          assertThat(here().pread(descriptor, 0, 300)).isEqualTo("a*100 0*100 c*100");
+          assertThat(here().pread(descriptor, 0, 300))
+              .isEqualTo(getsNotices() ? "a*100 b*100 c*100" : "a*100 0*100 c*100");
         });
   }
 
