@@ -102,15 +102,20 @@ public final class ClusterHealthReport {
               + " see docs/operating/recover.md");
     }
     checkConnectivity();
+    // A full disk may be the reason why a server is behind or cut off, so no state hides it.
+    List<MetaserverStatus> full =
+        view.servers().stream().filter(MetaserverStatus::hasFullDisk).toList();
     checkDisks(
-        ServerHealthState.FULL,
-        servers(ServerHealthState.FULL).stream().allMatch(server -> server.leads().isEmpty())
+        full,
+        full.stream().allMatch(server -> server.leads().isEmpty())
             ? "full, so other servers lead all groups"
             : "full, so nothing new can be created");
     checkDownServers();
     checkReplicaCounts();
     checkLag();
-    checkDisks(ServerHealthState.NEARLY_FULL, "nearly full");
+    checkDisks(
+        view.servers().stream().filter(MetaserverStatus::hasNearlyFullDisk).toList(),
+        "nearly full");
     noteCopies();
     noteLeaving();
     notePause(now);
@@ -341,8 +346,7 @@ public final class ClusterHealthReport {
     }
   }
 
-  private void checkDisks(ServerHealthState state, String how) {
-    List<MetaserverStatus> full = servers(state);
+  private void checkDisks(List<MetaserverStatus> full, String how) {
     if (!full.isEmpty()) {
       String words =
           full.size() == 1

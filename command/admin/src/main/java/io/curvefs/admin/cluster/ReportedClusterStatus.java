@@ -131,10 +131,21 @@ public record ReportedClusterStatus(
       if (!hasAllGroups || behind > BEHIND_MAX) {
         return ServerHealthState.BEHIND;
       }
-      if (free != null && free < FREE_NEARLY_FULL) {
-        return free < FREE_FULL ? ServerHealthState.FULL : ServerHealthState.NEARLY_FULL;
+      if (hasFullDisk()) {
+        return ServerHealthState.FULL;
+      }
+      if (hasNearlyFullDisk()) {
+        return ServerHealthState.NEARLY_FULL;
       }
       return isLeaving() ? ServerHealthState.LEAVING : ServerHealthState.UP;
+    }
+
+    boolean hasFullDisk() {
+      return isResponding && free != null && free < FREE_FULL;
+    }
+
+    boolean hasNearlyFullDisk() {
+      return isResponding && free != null && free >= FREE_FULL && free < FREE_NEARLY_FULL;
     }
 
     /** Returns whether it is running but its heartbeats do not reach the coordinator. */

@@ -226,6 +226,18 @@ class ClusterHealthReportTest {
   }
 
   @Test
+  void a_full_disk_is_named_although_its_server_is_behind() {
+    up(1, 1, 2);
+    servers.add(server(2, true, 3, 1e6, 0.0));
+    servers.add(server(3, true, 3, 1e6, 1.5 * GIB));
+    assertThat(lines())
+        .containsExactly(
+            "the disk of server 2 is full, so other servers lead all groups: enlarge it, or remove files",
+            "servers 2 and 3 are catching up: wait before you stop another server",
+            "the disk of server 3 is nearly full: enlarge it, or remove files");
+  }
+
+  @Test
   void a_server_that_is_down_is_to_be_started_or_forgotten() {
     up(1, 1);
     up(2, 2);
