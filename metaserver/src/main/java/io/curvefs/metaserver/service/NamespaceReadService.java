@@ -40,6 +40,7 @@ import io.curvefs.proto.Partition;
 import io.curvefs.proto.PendingAge;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Watch;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
@@ -494,6 +495,11 @@ record NamespaceReadService(
           deadline,
           () -> attemptOpen(group, leadership, session, request, deadline));
     }
+    if (open.getUnwatched()) {
+      leadership
+          .notices()
+          .narrow(session, file, Watch.newBuilder().setOpenNumber(open.getNumber()).build());
+    }
     return group
         .barrier(leadership)
         .thenCompose(
@@ -535,6 +541,7 @@ record NamespaceReadService(
       LeaderState leadership, FileKey file, SessionId session, Open open, boolean heldAlready) {
     if (!heldAlready) {
       leadership.opens().close(file, session, open.getNumber());
+      leadership.notices().onClosed(session, file);
     }
   }
 

@@ -196,14 +196,24 @@ public final class ChangeNotices {
     }
   }
 
+  /** Sets a session's watch of an open file. */
+  public void narrow(SessionId session, FileKey file, Watch watch) {
+    if (opens.isOpenBy(file, session)) {
+      synchronized (this) {
+        Watcher watcher = watchers.get(session);
+        if (watcher != null) {
+          watcher.narrowed.put(file, watch);
+        }
+      }
+    }
+  }
+
   public void acknowledge(SessionId session, FileKey file, NoticeAcknowledgement done) {
-    boolean narrows = done.hasWatch() && opens.isOpenBy(file, session);
+    if (done.hasWatch()) {
+      narrow(session, file, done.getWatch());
+    }
     long number = done.getNoticeNumber();
     synchronized (this) {
-      Watcher watcher = watchers.get(session);
-      if (watcher != null && narrows) {
-        watcher.narrowed.put(file, done.getWatch());
-      }
       ChangedFile changed = files.get(file);
       if (changed != null) {
         changed.debts.computeIfPresent(session, (same, debt) -> after(debt, number));

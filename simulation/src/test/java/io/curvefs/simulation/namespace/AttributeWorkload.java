@@ -119,7 +119,7 @@ public final class AttributeWorkload extends NamespaceWorkload {
           OpenedInode opened =
               simulation.chance(0.9)
                   ? namespace.openCached(file.id)
-                  : namespace.openForWriting(file.id);
+                  : namespace.openForWriting(file.id, false);
           length.end(opened.attributes().length(), "an open on " + kernel);
           owner.end(opened.attributes().uid(), "an open on " + kernel);
           namespace.close(file.id);

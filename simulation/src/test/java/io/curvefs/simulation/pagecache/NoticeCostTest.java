@@ -312,7 +312,7 @@ class NoticeCostTest {
   }
 
   @Test
-  void hosts_that_reopen_a_log_for_each_line_get_one_notice_for_each_open() {
+  void hosts_that_reopen_a_log_for_each_line_get_notices_only_at_first() {
     ScriptedHosts.run(
         hosts -> {
           List<Host> all = new ArrayList<>();
@@ -327,7 +327,14 @@ class NoticeCostTest {
               }
             }
           }
-          assertThat(all).extracting(Host::notices).allMatch(notices -> notices <= 6);
+          assertThat(all).extracting(Host::notices).allMatch(notices -> notices <= 2);
+
+          Descriptor written = all.get(0).open(hosts.file, Flags.O_WRONLY_APPEND);
+          all.get(1).open(hosts.file, Flags.O_WRONLY_APPEND);
+          Descriptor read = all.get(1).open(hosts.file, Flags.O_RDONLY);
+          assertThat(read.pread(0, PAGE)).isEqualTo(filled(1, 600));
+          writeAndSync(written, 0, filled(2, 10));
+          assertThat(read.pread(600, PAGE)).isEqualTo(filled(2, 10));
         });
   }
 

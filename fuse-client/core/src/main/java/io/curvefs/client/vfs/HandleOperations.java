@@ -102,7 +102,9 @@ public final class HandleOperations {
     }
     boolean bypassesJournal = access != OpenMode.READ && writeback.bypassesJournal(inode);
     OpenedInode opened =
-        access == OpenMode.READ ? namespace.openCached(inode) : namespace.openForWriting(inode);
+        access == OpenMode.READ
+            ? namespace.openCached(inode)
+            : namespace.openForWriting(inode, access != OpenMode.WRITE);
     PendingContent content = null;
     try {
       if (access != OpenMode.READ) {

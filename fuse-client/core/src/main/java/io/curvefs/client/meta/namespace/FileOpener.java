@@ -58,9 +58,9 @@ final class FileOpener {
    * See {@link NamespaceClient#openForWriting}. It takes no lease that the mount does not hold
    * already, because a commit recalls its sender too if an inode has several holders.
    */
-  OpenedInode openForWriting(InodeId inode) throws ErrorCodeException {
+  OpenedInode openForWriting(InodeId inode, boolean appends) throws ErrorCodeException {
     if (inodeCache.leasedAttributes(inode) == null) {
-      return open(inode, OpenKind.UNLEASED);
+      return open(inode, appends ? OpenKind.UNLEASED_APPEND : OpenKind.UNLEASED);
     }
     OpenedInode known = inodeCache.canOpen(inode) ? openLocally(inode, true) : null;
     return known != null ? known : open(inode, OpenKind.WRITE);
@@ -86,7 +86,8 @@ final class FileOpener {
 
     /** Asks for a lease, but does not predict that adjacent files will be read. */
     WRITE,
-    UNLEASED
+    UNLEASED,
+    UNLEASED_APPEND
   }
 
   /** Opens a file with one request, bypassing the cache. */
@@ -95,7 +96,11 @@ final class FileOpener {
     long sentAt = reads.scheduler().bootNanos();
     long requestSequence = inodeCache.currentSequence();
     try {
-      answer = opens.open(inode, kind != OpenKind.UNLEASED);
+      answer =
+          opens.open(
+              inode,
+              kind == OpenKind.READ || kind == OpenKind.WRITE,
+              kind == OpenKind.UNLEASED_APPEND);
     } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.ENOENT) {
         inodeCache.invalidate(inode);

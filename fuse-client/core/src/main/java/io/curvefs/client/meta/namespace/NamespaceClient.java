@@ -458,8 +458,10 @@ public final class NamespaceClient implements FileAttributeCache {
    * Opens a file for writing, from the cache only under a lease. On volumes it always sends a
    * request: a writer overwrites blocks in place, so the leader must not move them.
    */
-  public OpenedInode openForWriting(InodeId inode) throws ErrorCodeException {
-    return meta.fileSystem().hasVolumeStorage() ? open(inode) : files.openForWriting(inode);
+  public OpenedInode openForWriting(InodeId inode, boolean appends) throws ErrorCodeException {
+    return meta.fileSystem().hasVolumeStorage()
+        ? open(inode)
+        : files.openForWriting(inode, appends);
   }
 
   /** Opens a file with one request, bypassing the cache. */

@@ -48,8 +48,10 @@ public final class OpenFileClient {
    * {@link #closed}.
    *
    * @param wantsLease whether to ask for a lease
+   * @param appends whether the open is for appending, and so probably needs no notices
    */
-  public ReadResponse open(InodeId inode, boolean wantsLease) throws ErrorCodeException {
+  public ReadResponse open(InodeId inode, boolean wantsLease, boolean appends)
+      throws ErrorCodeException {
     RaftGroupId group = routes.groupOf(inode);
     useGroup.accept(group);
     long number = openFiles.beginOpen();
@@ -61,6 +63,7 @@ public final class OpenFileClient {
                       .setInode(inode.value())
                       .setNumber(number)
                       .setReopens(openFiles.isOpen(inode))
+                      .setUnwatched(appends && openFiles.tryUnwatch(inode, number))
                       .setKnowsSnapshots(true));
       Deadline deadline = mutations.deadline();
       ReadResponse response =

@@ -1,5 +1,7 @@
 package io.curvefs.client.meta.session;
 
+import com.github.benmanes.caffeine.cache.Cache;
+import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.state.FileHandleRecord;
@@ -43,6 +45,8 @@ final class OpenFileTracker {
    * Each worker numbers its opens above those of its predecessors, so its reports replace theirs.
    */
   private static final int GENERATION_SHIFT = 40;
+
+  private static final int SHARED_LOGS_MAX = 1000;
 
   private static final class OpenState {
     int handles;
@@ -109,11 +113,15 @@ final class OpenFileTracker {
   private long lastInFullReport;
 
   /**
-   * The files with a notice that may have overtaken the response to an open, each with the last
-   * open number at that time.
+   * The files whose opens up to a number start with an empty watch, because a notice may have
+   * overtaken their response, or because the last of them has asked for none.
    */
   @GuardedBy("this")
   private final Map<InodeId, Long> overtaken = new HashMap<>();
+
+  /** Some of the files that other hosts have extended while they were open here. */
+  private final Cache<InodeId, Boolean> sharedLogs =
+      Caffeine.newBuilder().maximumSize(SHARED_LOGS_MAX).executor(Runnable::run).build();
 
   /** Creates the tracker, with one open for each inherited handle and each inherited hold. */
   OpenFileTracker(MountState state) {
@@ -156,6 +164,22 @@ final class OpenFileTracker {
       overtaken.put(inode, lastNumber.get());
     }
     return watchOf(inode);
+  }
+
+  void onExtendedElsewhere(InodeId inode) {
+    sharedLogs.put(inode, true);
+  }
+
+  /**
+   * Lets an open in flight start with an empty watch, if the file is a shared log that is not open
+   * here. That saves a notice, but a reader must then widen the watch.
+   */
+  synchronized boolean tryUnwatch(InodeId inode, long number) {
+    if (sharedLogs.getIfPresent(inode) == null || isOpen(inode)) {
+      return false;
+    }
+    overtaken.merge(inode, number, Math::max);
+    return true;
   }
 
   /** Makes a file count as opened again and unreported, which undoes the narrowing of its watch. */

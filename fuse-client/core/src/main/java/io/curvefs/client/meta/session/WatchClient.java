@@ -146,6 +146,9 @@ public final class WatchClient implements AutoCloseable {
     for (ChangeNotice notice : reply.getNoticesList()) {
       InodeId inode = new InodeId(notice.getInode());
       FileWatch watch = files.watchForNotice(inode);
+      if (notice.hasGrown()) {
+        files.onExtendedElsewhere(inode);
+      }
       Runnable acknowledge = () -> acknowledge(group, Map.of(inode, reply.getNoticeNumber()));
       if (watch != null && watch.onNotice(notice) && notice.hasFile()) {
         listener.thenCompose(mount -> mount.onNotice(notice, isLate)).thenRun(acknowledge);
