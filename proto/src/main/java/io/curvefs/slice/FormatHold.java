@@ -20,7 +20,7 @@ public record FormatHold(int current, int limit) {
       throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST,
           "cannot hold format version %d, because only a return to the previous release is possible: use --hold %d"
-              .formatted(limit, FormatVersion.PREVIOUS));
+              .formatted(limit, Math.max(current, FormatVersion.PREVIOUS)));
     }
     if (limit < current) {
       throw new ErrorCodeException(

@@ -9,7 +9,7 @@ public final class FormatVersion {
   public static final int PREVIOUS = 12;
 
   /** The newest version of this release. */
-  public static final int CURRENT = 12;
+  public static final int CURRENT = 13;
 
   private FormatVersion() {}
 }

@@ -17,33 +17,35 @@ import org.junit.jupiter.api.Timeout;
 @Tag("extended")
 class FormatHoldTest {
   private static final String[] HOLD_AND_FIX = {
-    "held at 12", "'curvefs cluster format-version --release'"
+    "held at 13", "'curvefs cluster format-version --release'"
   };
 
   @Test
   @Covers("cluster format-version")
-  void a_hold_accepts_only_the_previous_release_and_keeps_none_of_its_features_off() {
+  void a_new_cluster_has_the_newest_version_and_can_be_held_only_there() {
     try (Cluster cluster = new Cluster(1)) {
-      assertThat(cluster.members("format-version", "--hold", 11).oneLineError())
-          .contains("use --hold 12");
-      cluster.members("format-version", "--hold", 12).ok();
       cluster.createFileSystem("train");
+      for (int earlier : new int[] {11, 12}) {
+        assertThat(cluster.members("format-version", "--hold", earlier).oneLineError())
+            .contains("use --hold 13");
+      }
+      cluster.members("format-version", "--hold", 13).ok();
       Mount mount = cluster.mount("train", "writeback");
       curvefs("writeback", "enable", mount.root()).ok();
       assertThat(Shell.bash(mount.root(), "echo data > file; cat file")).contains("data");
 
-      assertThat(cluster.members().out()).contains("format version 12").contains(HOLD_AND_FIX);
+      assertThat(cluster.members().out()).contains("format version 13").contains(HOLD_AND_FIX);
       assertThat(cluster.members("--json").out())
-          .containsIgnoringWhitespaces("\"format_version\":12", "\"format_hold\":12");
+          .containsIgnoringWhitespaces("\"format_version\":13", "\"format_hold\":13");
       assertThat(Scrape.of(cluster.metrics(1)).samples())
           .anySatisfy(
               (name, value) -> {
                 assertThat(name).startsWith("curvefs_server_format_version");
-                assertThat(value).isEqualTo(12);
+                assertThat(value).isEqualTo(13);
               });
 
       cluster.members("format-version", "--release").ok();
-      assertThat(cluster.members().out()).contains("format version 12\n");
+      assertThat(cluster.members().out()).contains("format version 13\n");
     }
   }
 }

@@ -14,6 +14,7 @@ import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.objectstore.embedded.EmbeddedS3Options;
 import io.curvefs.objectstore.embedded.EmbeddedS3Server;
 import io.curvefs.runtime.io.LocalFiles;
+import io.curvefs.slice.FormatVersion;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -272,7 +273,8 @@ class StoredDataCompatibilityTest {
   /** The samples hold their own format version, and the start lifts a hold below 12. */
   private void checkFormatHoldAndS3Client(boolean isHeld) {
     JsonNode format = JsonMapper.shared().readTree(asAdmin("cluster", "format-version", "--json"));
-    assertThat(format.path("format_version").asInt()).isEqualTo(12);
+    assertThat(format.path("format_version").asInt())
+        .isEqualTo(isHeld ? 12 : FormatVersion.CURRENT);
     assertThat(format.has("format_hold")).isEqualTo(isHeld);
     assertThat(asAdmin("fs", "info", "sdk", "--json"))
         .containsIgnoringWhitespaces("\"s3_client\":\"sdk\"");

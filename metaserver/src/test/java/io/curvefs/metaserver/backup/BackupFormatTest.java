@@ -69,7 +69,7 @@ class BackupFormatTest {
   @Test
   void every_earlier_version_is_read() throws IOException {
     byte[] backup = backup();
-    for (int version = 1; version <= 9; version++) {
+    for (int version = 1; version <= 10; version++) {
       backup[BackupFormat.FILE_HEADER_BYTES - 1] = (byte) version;
       assertThat(new BackupReader(new ByteArrayInputStream(backup), "backup").header())
           .isEqualTo(HEADER);
