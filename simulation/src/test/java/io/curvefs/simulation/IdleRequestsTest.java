@@ -72,7 +72,7 @@ class IdleRequestsTest {
               .setLast(LockList.END)
               .build();
       for (InodeId file : files) {
-        mount.meta().opens().open(file, hasLeases);
+        mount.meta().opens().open(file, hasLeases, false);
         mount.namespace().locks().first(file, lock);
       }
       test.pause(SETTLING);
