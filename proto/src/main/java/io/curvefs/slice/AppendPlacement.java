@@ -24,7 +24,7 @@ import java.util.TreeSet;
  */
 public record AppendPlacement(List<ChunkExtents> chunks, long end, Set<Long> uncopied) {
   /** The largest write that is never split between two commits. */
-  public static final int ATOMIC_BYTES_MAX = 64 << 10;
+  public static final int ATOMIC_BYTES_MAX = 1 << 20;
 
   public static AppendPlacement at(long offset, CommitExtentsOrBuilder append) {
     Map<Long, Long> copies = new HashMap<>();

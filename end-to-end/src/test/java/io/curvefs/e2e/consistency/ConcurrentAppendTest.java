@@ -2,19 +2,19 @@ package io.curvefs.e2e.consistency;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Python;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
-import java.time.Duration;
+import java.util.List;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Programs on two hosts append to one file. One of the hosts uses write-back. */
@@ -23,28 +23,33 @@ import org.junit.jupiter.params.provider.ValueSource;
 class ConcurrentAppendTest {
   private static final String PROGRAMS =
       """
-      import os, random
+      import mmap, os, random
       from concurrent.futures import ThreadPoolExecutor
       RECORDS = 40
 
       def record(writer, number):
-          size = random.Random(f'{writer} {number}').choice([30, 100, 3000, 5000, 64 << 10])
+          size = random.Random(f'{writer} {number}').choice([30, 100, 3000, 5000, 64 << 10, 300_000])
+          if number % 20 == 9: size = 1 << 20
           return f'{writer} {number} '.ljust(size - 1, str(writer)).encode() + b'\\n'
 
-      def reopen(path, writer):
-          for number in range(RECORDS):
-              with open(path, 'ab', 0) as log: log.write(record(writer, number))
+      def opened(path, mode):
+          if mode != 'direct': return open(path, mode, 0)
+          return open(os.open(path, os.O_RDWR | os.O_APPEND | os.O_DIRECT), 'ab', 0)
 
-      def hold(path, writer):
-          with open(path, 'ab', 0) as log:
+      def reopen(path, writer, mode):
+          for number in range(RECORDS):
+              with opened(path, mode) as log: log.write(record(writer, number))
+
+      def hold(path, writer, mode):
+          with opened(path, mode) as log:
               for number in range(RECORDS):
                   log.write(record(writer, number))
                   if number % 7 == 0: os.fsync(log.fileno())
 
-      def run(start, *paths):
+      def run(start, mode, *paths):
           with open(paths[0], 'wb') as log: log.truncate(start)
           with ThreadPoolExecutor(4) as pool:
-              tasks = [pool.submit((reopen, hold)[n // 2], paths[n % 2], n) for n in range(4)]
+              tasks = [pool.submit((reopen, hold)[n // 2], paths[n % 2], n, mode) for n in range(4)]
           for task in tasks: task.result()
           for path in paths:
               with open(path, 'rb') as log:
@@ -54,6 +59,28 @@ class ConcurrentAppendTest {
               for n in range(4):
                   if [line for line in lines if line.startswith(b'%d ' % n)] != [record(n, i) for i in range(RECORDS)]:
                       return f'wrong lines of writer {n} in {path}'
+          return 'complete'
+
+      def sent(file):
+          out, into = os.pipe()
+          with open(out, 'rb') as pipe:
+              with open(into, 'wb'): os.sendfile(into, file.fileno(), 0, 1 << 15)
+              return pipe.read()
+
+      COPIES = {
+          'sendfile': sent,
+          'mmap': lambda file: mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ)[:],
+          'stat': lambda file: file.read(os.fstat(file.fileno()).st_size)}
+
+      def copy(mode, here, there):
+          written = []
+          with open(here, mode, 0) as log:
+              for way, read in COPIES.items():
+                  written += [way.encode() * 700 + b'\\n', b'theirs' * len(way) + b'\\n']
+                  log.write(written[-2])
+                  with open(there, 'ab', 0) as other: other.write(written[-1]); os.fsync(other.fileno())
+                  with open(here, 'rb', 0) as file:
+                      if sorted(read(file).splitlines(True)) != sorted(written): return way + ' is wrong'
           return 'complete'
       """;
 
@@ -73,18 +100,18 @@ class ConcurrentAppendTest {
     Mount.unmountAll(here, there);
   }
 
-  /** The second log grows across the boundary of a chunk. */
+  /** Two logs grow across the boundary of a chunk. */
   @ParameterizedTest
-  @ValueSource(ints = {0, 63 << 20})
-  void each_record_appears_once_whole_and_in_its_writers_order(int start) {
+  @CsvSource({"0, ab", "66060288, ab", "66060288, a+b", "0, direct"})
+  void each_record_appears_once_whole_and_in_its_writers_order(int start, String mode) {
     try (Python programs = new Python(PROGRAMS)) {
-      String name = "log" + start;
+      String name = "log" + start + mode;
       assertThat(
               programs.ask(
-                  "run(%d, '%s', '%s')".formatted(start, here.path(name), there.path(name))))
+                  "run(%d, '%s', '%s', '%s')"
+                      .formatted(start, mode, here.path(name), there.path(name))))
           .isEqualTo("complete");
     }
-    assertThat(here.log() + there.log()).doesNotContain("log" + start + ": an append");
   }
 
   @Test
@@ -98,20 +125,28 @@ class ConcurrentAppendTest {
     }
   }
 
-  @Test
-  void an_append_that_can_overwrite_another_logs_the_name_of_its_file() {
-    try (Python host = new Python("import os\n")) {
-      host.run(
-          "log = open('%s', 'a+b', 0); log.write(b'alone\\n'); os.fsync(log.fileno())"
-              .formatted(here.path("unsafe")));
-      host.run("_ = log.write(b'mine\\n')");
-      assertThat(here.log()).doesNotContain("unsafe");
-      Shell.bash(there.root(), "echo theirs >> unsafe");
-      host.run("log.close()");
+  @ParameterizedTest
+  @ValueSource(strings = {"ab", "a+b"})
+  void every_way_to_copy_a_shared_log_gets_this_hosts_unflushed_lines(String mode) {
+    try (Python programs = new Python(PROGRAMS)) {
+      for (List<Mount> hosts : List.of(List.of(here, there), List.of(there, here))) {
+        String name = "copied" + mode + hosts.indexOf(here);
+        assertThat(
+                programs.ask(
+                    "copy('%s', '%s', '%s')"
+                        .formatted(mode, hosts.get(0).path(name), hosts.get(1).path(name))))
+            .isEqualTo("complete");
+      }
     }
-    Await.until(
-        "the warning",
-        Duration.ofSeconds(30),
-        () -> here.log().contains(here.path("unsafe") + ": "));
+  }
+
+  @Test
+  void a_file_that_is_open_for_reading_and_appending_can_be_mapped() {
+    try (Python host = new Python("import mmap\n")) {
+      host.run("file = open('%s', 'a+b', 0); file.write(b'..ok')".formatted(here.path("mapped")));
+      host.run("pages = mmap.mmap(file.fileno(), 0); pages[:2] = b'is'; pages.flush()");
+
+      assertThat(Shell.bash(there.root(), "cat mapped")).isEqualTo("isok");
+    }
   }
 }

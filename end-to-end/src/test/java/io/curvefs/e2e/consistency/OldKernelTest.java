@@ -26,6 +26,8 @@ import org.junit.jupiter.api.Nested;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * Ordinary programs on a mount in a guest with Linux 6.1, where the mount takes other paths than on
@@ -289,13 +291,14 @@ class OldKernelTest {
     assertThat(inGuest(USER, "echo >> appended; test ! -u appended; echo done")).isEqualTo("done");
   }
 
-  @Test
-  void both_hosts_append_to_one_log_and_lose_no_line() {
+  @ParameterizedTest
+  @ValueSource(strings = {"O_WRONLY", "O_RDWR"})
+  void both_hosts_append_to_one_log_and_lose_no_line(String access) {
     String append = "_ = os.write(log, b'%s %%d\\n' %% i + b'x' * 3000 + b'\\n')";
-    String open = "log = os.open('%s', os.O_WRONLY | os.O_APPEND | os.O_CREAT)";
+    String open = "log = os.open('%s', os.%s | os.O_APPEND | os.O_CREAT)";
     try (Python other = new Python("import os\n")) {
-      guest.run(open.formatted("shared.log"));
-      other.run(open.formatted(outside.resolve("shared.log")));
+      guest.run(open.formatted("shared.log", access));
+      other.run(open.formatted(outside.resolve("shared.log"), access));
       String loop = "for i in range(20): %s; i %% 3 or os.fsync(log)";
       other.begin(loop.formatted(append.formatted("new")));
       guest.run(loop.formatted(append.formatted("old")));
@@ -306,7 +309,7 @@ class OldKernelTest {
 
     String count = "grep -cxE '(old|new) [0-9]+' shared.log; grep -cx 'x\\{3000\\}' shared.log";
     assertThat(inGuest(USER, count)).isEqualTo("40 40");
-    assertThat(outside("sort -u shared.log | wc -l")).isEqualTo("41");
+    assertThat(outside("sort -u shared.log | wc -l; rm shared.log")).isEqualTo("41");
   }
 
   @Test

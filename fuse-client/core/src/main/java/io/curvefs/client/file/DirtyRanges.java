@@ -38,6 +38,14 @@ public final class DirtyRanges {
     bytes += end - start;
   }
 
+  /** Removes everything from an offset on. */
+  public void truncate(int end) {
+    List<DirtyRange> kept = within(0, end);
+    ends.clear();
+    bytes = 0;
+    kept.forEach(range -> add(range.from(), range.to()));
+  }
+
   public int count() {
     return ends.size();
   }

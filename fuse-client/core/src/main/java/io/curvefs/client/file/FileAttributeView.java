@@ -13,6 +13,7 @@ public interface FileAttributeView {
   /**
    * Returns the attributes as this mount sees them. The uncommitted state is captured before the
    * committed attributes are fetched, so a concurrent commit appears in at least one of the two.
+   * Uncommitted appends count on top of the committed length.
    */
   Attributes withUncommitted(AttributeSource committed) throws ErrorCodeException;
 

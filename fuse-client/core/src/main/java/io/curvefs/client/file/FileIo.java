@@ -96,12 +96,31 @@ public interface FileIo extends FileAttributeView {
 
   /**
    * Like {@link #write}, for O_APPEND. In a bucket the offset is provisional: the commit puts the
-   * data at the end of the file, in the order of the calls, and keeps a small write in one piece.
+   * data at the end of the file, in the order of the calls, and keeps the parts of a write of up to
+   * 1 MiB together.
    *
    * @param offset the end of the file as this mount sees it
    */
-  default void append(long offset, ByteBuffer src, long failuresSeen) throws IOException {
+  default void append(long offset, ByteBuffer src, AppendPart part, long failuresSeen)
+      throws IOException {
     write(offset, src, failuresSeen);
+  }
+
+  /**
+   * Brackets all the work for one {@link #append}. It may continue the previous one, so flushes
+   * wait for it however long it takes.
+   */
+  default void setAppending(boolean isAppending) {}
+
+  /** Records that no write(2) is in progress, so that no part of an append is outstanding. */
+  default void onWritesReturned() {}
+
+  /**
+   * Like {@link #withUncommitted}, for a length that programs see. If other mounts append too, it
+   * waits briefly for a commit in flight, which the fetched attributes may or may not include.
+   */
+  default Attributes withAllAppends(AttributeSource committed) throws ErrorCodeException {
+    return withUncommitted(committed);
   }
 
   /** Whether this mount or its kernel assumes offsets from before another host's truncation. */
@@ -111,7 +130,8 @@ public interface FileIo extends FileAttributeView {
 
   /**
    * Commits the appends that a read up to an offset needs, and returns whether it had to wait.
-   * Those of a sole appender are only journaled and marked if their upload takes long.
+   * Those of a sole appender need no commit if they are {@linkplain AppendPart#isShown shown}, and
+   * otherwise are only journaled and marked if their upload takes long.
    */
   @CanIgnoreReturnValue
   default boolean commitAppends(long end) throws IOException {

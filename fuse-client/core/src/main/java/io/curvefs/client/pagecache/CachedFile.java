@@ -9,6 +9,8 @@ import java.io.InterruptedIOException;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
+import java.util.PriorityQueue;
+import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.Semaphore;
 import java.util.function.Consumer;
@@ -36,6 +38,10 @@ final class CachedFile {
   private final KernelFileState state;
 
   private final MappedWriteCommitter mappedWrites;
+
+  /** The offsets of the direct writes that wait for their turn. */
+  @GuardedBy("this")
+  private final Queue<Long> waitingWrites = new PriorityQueue<>(1);
 
   @GuardedBy("this")
   private final Set<CachedHandle> handles = new HashSet<>();
@@ -247,32 +253,42 @@ final class CachedFile {
   // ---- direct writes ----
 
   /**
-   * Waits until a write to a direct handle may start. This applies to handles that bypass the page
-   * cache without O_DIRECT, whose writes run one at a time.
+   * Waits until a write to a direct handle may start. This applies to appends with O_DIRECT, and to
+   * handles that bypass the page cache without it. Their writes run one at a time, in the order of
+   * their offsets.
    *
-   * <p>Since about Linux 6.15, the parts of a large asynchronous write arrive in any order. For
-   * example, the second MiB of an append may arrive before the first. An append that starts beyond
-   * the known length therefore waits for the part before it. That wait is short, because the gap
-   * may instead come from a truncate that the kernel has missed.
+   * <p>The parts of a large write arrive in any order with O_DIRECT, and since about Linux 6.15
+   * also if it is asynchronous. For example, the second MiB of an append may arrive before the
+   * first. An append that starts beyond the known length therefore waits for the part before it.
+   * That wait is short, because the gap may instead come from a truncate that the kernel has
+   * missed.
    *
    * @param actualLength the file's length for an append, otherwise the offset
    */
   synchronized void beginDirectWrite(KernelWrite write, long actualLength)
       throws InterruptedIOException {
     long left = BriefWait.MAX.toNanos();
+    waitingWrites.add(write.offset());
     try {
-      while (state.isWritingDirectly()
-          || (left > 0 && state.isEarly(write.offset(), actualLength))) {
-        boolean isWriting = state.isWritingDirectly();
+      while (followsWrite(write) || (left > 0 && state.isEarly(write.offset(), actualLength))) {
+        boolean follows = followsWrite(write);
         long began = scheduler.nanoTime();
-        scheduler.waitOn(this, isWriting ? Long.MAX_VALUE : left);
-        left = isWriting ? BriefWait.MAX.toNanos() : left - (scheduler.nanoTime() - began);
+        scheduler.waitOn(this, follows ? Long.MAX_VALUE : left);
+        left = follows ? BriefWait.MAX.toNanos() : left - (scheduler.nanoTime() - began);
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
+      scheduler.signalAll(this);
       throw new InterruptedIOException("interrupted while an earlier write was in progress");
+    } finally {
+      waitingWrites.remove(write.offset());
     }
     state.onDirectWrite(write.offset(), write.appends());
+  }
+
+  @GuardedBy("this")
+  private boolean followsWrite(KernelWrite write) {
+    return state.isWritingDirectly() || waitingWrites.element() < write.offset();
   }
 
   synchronized void endDirectWrite() {

@@ -82,6 +82,9 @@ final class KernelFileState {
    */
   private long notifiedLength;
 
+  /** The kernel may have appends at provisional offsets from here on; or {@link #UNKNOWN}. */
+  private long provisionalFrom = UNKNOWN;
+
   /** Where the last write has ended according to the kernel. */
   private long writtenEnd;
 
@@ -434,10 +437,18 @@ final class KernelFileState {
     return concat(actions, raise(now, true, true));
   }
 
-  /** Drops the pages whose padding this length would expose. */
+  /**
+   * Drops the pages whose padding this length would expose, and those of this mount's appends,
+   * which the other host's data has displaced.
+   */
   private List<KernelAction> dropPadding(Attributes now) {
     long padded = Math.min(Math.min(length, writingAt), appendedEnd == 0 ? UNKNOWN : appendedEnd);
-    return padded < now.length() ? List.of(new DropPages(padded)) : NOTHING;
+    if (padded >= now.length()) {
+      return NOTHING;
+    }
+    long from = Math.min(padded, provisionalFrom);
+    provisionalFrom = UNKNOWN;
+    return List.of(new DropPages(from));
   }
 
   // ---- truncations ----
@@ -528,6 +539,18 @@ final class KernelFileState {
     boolean isOvertaken =
         isResent || (reads != null && reads.haveOvertaken(write.id(), at, write.bytes()));
     return isOvertaken ? List.of(START_DROP, AWAIT_DROPS) : NOTHING;
+  }
+
+  /** An append has arrived that the kernel may cache before its commit has placed it. */
+  void onShownAppend(long offset) {
+    provisionalFrom = Math.min(provisionalFrom, offset);
+  }
+
+  /** Uncommitted writes were lost, or placed elsewhere. No action of this event blocks. */
+  List<KernelAction> onWritesMoved() {
+    boolean mayBeCached = provisionalFrom != UNKNOWN;
+    provisionalFrom = UNKNOWN;
+    return mayBeCached ? List.of(START_DROP) : NOTHING;
   }
 
   /** A write of any kind is stored, and ends at this offset according to the kernel. */

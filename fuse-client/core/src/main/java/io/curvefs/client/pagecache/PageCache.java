@@ -123,6 +123,7 @@ public final class PageCache implements FileDataListener {
   public void localWritesLost(InodeId inode) {
     versions.remove(inode);
     invalidateAttributes(inode);
+    ifOpen(inode, file -> executor.run(file, KernelFileState::onWritesMoved));
   }
 
   // ---- handles ----

@@ -78,6 +78,11 @@ public final class PageCacheIo {
     return written;
   }
 
+  /** Records an append that the kernel may cache at this offset, before its commit places it. */
+  public void beforeShownAppend(CachedHandle handle, long offset) {
+    handle.file().record(state -> state.onShownAppend(offset));
+  }
+
   /** Serves a write to a direct handle; see {@link CachedFile#beginDirectWrite}. */
   public Written writeDirect(KernelWrite write, long actualLength) throws IOException {
     CachedFile file = write.handle().file();

@@ -19,6 +19,9 @@ public final class RequestScope {
   static final int POSITION_WORD = 2;
   static final int FIRST_WORD = 3;
 
+  /** The {@link #caller} of work that no request of the kernel has started. */
+  public static final int NO_CALLER = -1;
+
   record RequestNote(int kind, long position, StateRecord record) {}
 
   private final RecordStore store;
@@ -34,6 +37,8 @@ public final class RequestScope {
 
   @GuardedBy("this")
   private boolean hasEnded;
+
+  private volatile int caller = NO_CALLER;
 
   /**
    * Creates the scope.
@@ -52,6 +57,15 @@ public final class RequestScope {
   /** Whether an earlier worker may have executed this request, wholly or in part. */
   public synchronized boolean isResent() {
     return isResent && !hasEnded;
+  }
+
+  public void setCaller(int thread) {
+    caller = thread;
+  }
+
+  /** Returns the calling thread's id, which is 0 for all threads outside the pid namespace. */
+  public int caller() {
+    return caller;
   }
 
   /** Adds a note of at most 13 words, which is removed after the reply. */
@@ -99,6 +113,7 @@ public final class RequestScope {
     List<Runnable> actions;
     synchronized (this) {
       hasEnded = true;
+      caller = NO_CALLER;
       actions = afterReply;
       afterReply = List.of();
     }

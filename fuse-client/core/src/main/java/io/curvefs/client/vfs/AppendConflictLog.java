@@ -73,7 +73,7 @@ final class AppendConflictLog {
           () ->
               log.warn(
                   "{}: an append has probably overwritten data of another host: append under a"
-                      + " lock, or in a bucket with O_WRONLY | O_APPEND and without O_DIRECT",
+                      + " lock",
                   Objects.requireNonNullElse(paths.pathOf(name), "inode " + inode)));
     }
   }

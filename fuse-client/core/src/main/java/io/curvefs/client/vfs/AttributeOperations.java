@@ -53,7 +53,7 @@ public final class AttributeOperations {
     FileIo open = files.find(inode);
     return open == null
         ? record(show.apply(fetch(inode)))
-        : open.withUncommitted(() -> record(show.apply(fetchOpen(inode))));
+        : open.withAllAppends(() -> record(show.apply(fetchOpen(inode))));
   }
 
   private Attributes fetchOpen(InodeId inode) throws ErrorCodeException {

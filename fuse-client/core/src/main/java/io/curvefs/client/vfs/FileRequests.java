@@ -9,6 +9,7 @@ import static io.curvefs.client.vfs.OpenFlags.READ_WRITE;
 import static io.curvefs.client.vfs.OpenFlags.WRITE_ONLY;
 
 import io.curvefs.cache.page.PagedBytesRange;
+import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
@@ -23,6 +24,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.slice.AppendPlacement;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import org.jspecify.annotations.Nullable;
@@ -56,11 +58,14 @@ public final class FileRequests {
     }
 
     /**
-     * Returns whether the mount places this write at the end of the file. With O_DIRECT it does
-     * not: the parts of such a write arrive in any order, so they keep the kernel's offsets.
+     * Returns whether Linux may have split a write after this request. A buffered request ends with
+     * the first page that the write fills only in part. Any request ends after 1 MiB of pages, and
+     * so has a little less data if it starts within one.
      */
-    boolean appends() {
-      return has(APPEND) && !has(DIRECT);
+    boolean mayContinue(int bytes, int pageBytes) {
+      return usesPageCache
+          ? offset % pageBytes != 0 && (offset + bytes) % pageBytes == 0
+          : bytes > AppendPlacement.ATOMIC_BYTES_MAX - pageBytes;
     }
   }
 
@@ -196,7 +201,7 @@ public final class FileRequests {
                 open.data,
                 new CacheValidity(!opened.lengthChanged(), opened.keepPages()),
                 (flags & ACCESS_MODE) == WRITE_ONLY ? null : () -> vfs.reads().lastKnown(open),
-                appendsAtCommit(flags) && (flags & DIRECT) == 0);
+                onlyAppends(flags) && (flags & DIRECT) == 0);
     if (open.saved != null && (flags & ACCESS_MODE) != READ_ONLY) {
       open.saved.setAccess((flags & ACCESS_MODE) == WRITE_ONLY, (flags & APPEND) != 0);
     }
@@ -205,8 +210,17 @@ public final class FileRequests {
   }
 
   private boolean appendsAtCommit(int flags) {
-    return (flags & (ACCESS_MODE | APPEND)) == (WRITE_ONLY | APPEND)
-        && !meta.fileSystem().hasVolumeStorage();
+    return (flags & APPEND) != 0 && !meta.fileSystem().hasVolumeStorage();
+  }
+
+  /** A handle that can read stays in the page cache, because it may be mapped. */
+  private boolean onlyAppends(int flags) {
+    return (flags & ACCESS_MODE) == WRITE_ONLY && appendsAtCommit(flags);
+  }
+
+  /** Returns whether the mount, and not the kernel, chooses the offset of a write. */
+  private boolean appends(Io write) {
+    return appendsAtCommit(write.flags) || (write.has(APPEND) && !write.has(DIRECT));
   }
 
   /** See {@link ReadOperations#borrow}. */
@@ -263,34 +277,43 @@ public final class FileRequests {
     CachedHandle handle = open.cached;
     KernelWrite.Store store = () -> store(write, handle, src);
     KernelWrite request =
-        new KernelWrite(handle, write.id, write.offset, src.remaining(), write.appends(), store);
+        new KernelWrite(handle, write.id, write.offset, src.remaining(), appends(write), store);
     if (write.usesPageCache) {
       files.remoteChanges.beforeBufferedWrite(
           write.inode, write.offset, write.offset + src.remaining());
       return cache.io().writeBuffered(request, vfs.state().currentRequest().isResent()).bytes();
     }
     // fcntl(2) may have set O_DIRECT on a handle that bypasses the page cache anyway.
-    if (write.has(DIRECT) && !appendsAtCommit(write.flags)) {
+    boolean isDirectHandle = !write.has(DIRECT) || onlyAppends(write.flags);
+    if (!isDirectHandle && !request.appends()) {
       return cache.io().write(request).bytes();
     }
     // For a direct handle, the kernel does not drop cached pages, remove file capabilities or
     // implement O_SYNC, so the mount does all three.
-    vfs.xattrs().removeCapability(write.inode);
-    long length = write.appends() ? vfs.writes().lastLength(write.handle) : write.offset;
+    if (isDirectHandle) {
+      vfs.xattrs().removeCapability(write.inode);
+    }
+    long length = request.appends() ? vfs.writes().lastLength(write.handle) : write.offset;
     Written written = cache.io().writeDirect(request, length);
-    if (write.has(DATA_SYNC)) {
+    if (isDirectHandle && write.has(DATA_SYNC)) {
       vfs.writes().flush(write.handle);
     }
     return written.bytes();
   }
 
   private Written store(Io write, CachedHandle handle, ByteBuffer src) throws IOException {
-    if (write.appends() && appendsAtCommit(write.flags)) {
+    if (appendsAtCommit(write.flags)) {
       int bytes = src.remaining();
-      return new Written(vfs.writes().append(write.handle, src), bytes);
+      AppendPart part =
+          new AppendPart(
+              write.mayContinue(bytes, cache.kernel().pageBytes()),
+              write.usesPageCache || (write.flags & ACCESS_MODE) == READ_WRITE);
+      if (part.isShown()) {
+        cache.io().beforeShownAppend(handle, write.offset);
+      }
+      return new Written(vfs.writes().append(write.handle, src, part), bytes);
     }
-    long at =
-        write.appends() ? vfs.writes().appendOffset(write.handle, write.offset) : write.offset;
+    long at = appends(write) ? vfs.writes().appendOffset(write.handle, write.offset) : write.offset;
     if (write.has(APPEND)) {
       conflicts.beforeAppend(write.inode, handle, at);
     }

@@ -106,6 +106,8 @@ public final class HandleOperations {
             ? namespace.openCached(inode)
             : namespace.openForWriting(inode, access != OpenMode.WRITE);
     PendingContent content = null;
+    Attributes shown;
+    Attributes withOwn;
     try {
       if (access != OpenMode.READ) {
         opened = prepareWriter(opened, access);
@@ -114,11 +116,13 @@ public final class HandleOperations {
         // Content is used only after a response, and its reader must follow the coming commits.
         opened = afterWait(opened, opened.isVerified() || content != null);
       }
+      shown = pending.show(opened.attributes());
+      withOwn = withOwnWrites(shown);
     } catch (ErrorCodeException | RuntimeException e) {
       namespace.close(inode);
       throw e;
     }
-    Attributes reported = pageCache.reported(pending.show(opened.attributes()));
+    Attributes reported = pageCache.reported(shown);
     long handle =
         files.add(
             opened, reported, access == OpenMode.READ ? HandleOwner.READER : HandleOwner.WRITER);
@@ -128,8 +132,14 @@ public final class HandleOperations {
     } else if (content != null) {
       files.get(handle).setPendingContent(content);
     }
-    CacheValidity caches = pageCache.opens().record(reported);
+    CacheValidity caches = pageCache.opens().record(pageCache.reported(withOwn));
     return new OpenResult(handle, caches.pagesAreCurrent(), !caches.lengthIsCurrent());
+  }
+
+  /** sendfile(2) and mappings use the length that the open leaves in the kernel. */
+  private Attributes withOwnWrites(Attributes committed) throws ErrorCodeException {
+    FileIo data = files.find(committed.id());
+    return data != null && data.isDirty() ? data.withAllAppends(() -> committed) : committed;
   }
 
   private OpenedInode prepareWriter(OpenedInode opened, OpenMode access) throws ErrorCodeException {

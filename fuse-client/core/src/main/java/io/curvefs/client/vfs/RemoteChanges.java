@@ -270,7 +270,7 @@ final class RemoteChanges {
       commitWholePages(data);
     }
     Attributes now =
-        cache.reported(data.withUncommitted(() -> pending.show(namespace.lastKnown(inode))));
+        cache.reported(data.withAllAppends(() -> pending.show(namespace.lastKnown(inode))));
     FileSpans changed = new FileSpans();
     notice.getOverwrittenList().forEach(changed::add);
     changed.add(notice.getGrown());

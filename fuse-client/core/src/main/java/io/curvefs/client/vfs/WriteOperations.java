@@ -1,5 +1,7 @@
 package io.curvefs.client.vfs;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.file.DirtyRanges.DirtyRange;
 import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.file.FileIo;
@@ -149,8 +151,23 @@ public final class WriteOperations {
    * Appends data that the commit places, and returns its provisional offset; see {@link
    * FileIo#append}. A resent request does not append its data again.
    */
-  long append(long handle, ByteBuffer src) throws IOException {
+  long append(long handle, ByteBuffer src, AppendPart part) throws IOException {
     FileHandle open = files.get(handle);
+    open.data.setAppending(true);
+    try {
+      return appendOnce(handle, open, src, part);
+    } finally {
+      open.data.setAppending(false);
+    }
+  }
+
+  @CanIgnoreReturnValue
+  long append(long handle, ByteBuffer src) throws IOException {
+    return append(handle, src, AppendPart.WHOLE);
+  }
+
+  private long appendOnce(long handle, FileHandle open, ByteBuffer src, AppendPart part)
+      throws IOException {
     RequestScope request = state.currentRequest();
     List<StateRecord> notes = request.inherited(RecordKind.APPEND_OFFSET);
     if (!notes.isEmpty()) {
@@ -165,7 +182,8 @@ public final class WriteOperations {
         open.data.withUncommitted(() -> namespace.attributesOrLast(open.data.inode()));
     long at = pending.hasOnlyAppends(known) ? pending.show(known).length() : endOf(open.data, 0);
     long end = at + src.remaining();
-    toWrite(handle, end).overwrite(at, end, () -> open.data.append(at, src, open.failuresAtOpen));
+    toWrite(handle, end)
+        .overwrite(at, end, () -> open.data.append(at, src, part, open.failuresAtOpen));
     request.note(RecordKind.APPEND_OFFSET, at, 1);
     return at;
   }
@@ -218,6 +236,7 @@ public final class WriteOperations {
   public void flush(long handle) throws IOException {
     FileHandle open = files.use(handle);
     open.cached.mappedWrites().onSynced();
+    open.data.onWritesReturned(); // the kernel runs no write during an fsync of the file
     open.flush();
     if (locks.areHeldOn(open.data.inode())) {
       open.data.drain();

@@ -15,6 +15,8 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The requests of a descriptor with O_WRONLY | O_APPEND, which bypass the page cache. */
 @Timeout(60)
@@ -105,15 +107,21 @@ class DirectAppendTest extends OnLocalMount {
     assertThat(vfs.dirtyFiles()).isZero();
   }
 
-  @Test
-  void a_part_that_arrives_early_waits_for_the_one_before_it() throws Exception {
-    FutureTask<Integer> second = new FutureTask<>(() -> append(1, FLAGS));
+  @ParameterizedTest
+  @ValueSource(
+      ints = {
+        FLAGS,
+        FLAGS | OpenFlags.DIRECT,
+        OpenFlags.READ_WRITE | OpenFlags.APPEND | OpenFlags.DIRECT
+      })
+  void a_part_that_arrives_early_waits_for_the_one_before_it(int flags) throws Exception {
+    FutureTask<Integer> second = new FutureTask<>(() -> append(1, flags));
     Thread thread = new Thread(second);
     thread.start();
     while (thread.getState() != Thread.State.TIMED_WAITING && !second.isDone()) {
       Thread.onSpinWait();
     }
-    append(0, FLAGS);
+    append(0, flags);
     second.get();
     assertThat(read(vfs, file, 0, RECORD)).isEqualTo(random(0, RECORD));
     assertThat(read(vfs, file, RECORD, RECORD)).isEqualTo(random(1, RECORD));

@@ -144,6 +144,7 @@ final class InFlightFuseRequests {
                   new CompletableFuture<>())
               : null;
       scope = state.beginRequest(unique & ~RESENT, isReplayed || (unique & RESENT) != 0);
+      scope.setCaller(NativeMemory.getInt(header + PID));
       int length = NativeMemory.getInt(header);
       if (needsCopy(length)) {
         byte[] bytes = new byte[length];

@@ -258,7 +258,7 @@ final class CommitPlanner {
       if (commit.isWriteThrough()) {
         commit.inlineBlocks().forEach(block -> carried.put(block, block.takeWindow()));
       }
-      overlay.committed(commit, after.length(), hasMoved);
+      overlay.committed(commit, after, hasMoved);
       file.onBlocksRemoved();
       return carried;
     }

@@ -104,6 +104,22 @@ public final class DirtyBlock {
     dirty.add(from, from + length);
   }
 
+  /** Removes and returns the last bytes of a dense block. Pages that become unused go to spare. */
+  ByteBuffer removeLast(int count, Deque<BufferPage> spare) {
+    int kept = dirty.bytes() - count;
+    ByteBuffer removed = ByteBuffer.allocate(count);
+    overlay(kept, kept + count, removed, 0);
+    dirty.truncate(kept);
+    for (int i = (kept + PagePool.PAGE_BYTES - 1) / PagePool.PAGE_BYTES; i < pages.length; i++) {
+      BufferPage unused = pages[i];
+      if (unused != null) {
+        spare.push(unused);
+        pages[i] = null;
+      }
+    }
+    return removed;
+  }
+
   /** Returns the written parts of a range. */
   List<DirtyRanges.DirtyRange> written(int from, int to) {
     return dirty.within(from, to);

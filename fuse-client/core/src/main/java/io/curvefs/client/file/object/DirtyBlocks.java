@@ -2,6 +2,7 @@ package io.curvefs.client.file.object;
 
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.BufferPage;
+import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.DirtyRanges;
 import io.curvefs.client.file.PageChanges;
@@ -26,19 +27,32 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Writes at fixed offsets use blocks that are aligned to 4 MiB. The offset of an append is only
  * provisional, because its commit puts it at the end of the file. Blocks of appends therefore start
- * at any offset. A small append is never split between two blocks, so that another host's append
- * cannot land in the middle of a log line, for example.
+ * at any offset. <b>An append of up to 1 MiB lies in one block</b>, even if the kernel has split
+ * it, so that another host's append cannot land in the middle of a log line, for example. A block
+ * is therefore not sealed while it ends in an <em>open part</em>, which the next append may
+ * continue.
  *
  * <p>A block is <em>rewritten</em> if it overwrites data that was sealed since the program's last
  * flush, as when HDF5 fills an array out of order. Such a block stays dirty even when it is full,
  * because it is likely to change again.
  */
 final class DirtyBlocks {
+  /** An open part up to this size moves to the next block if its rest does not fit. */
+  private static final int MOVED_BYTES_MAX = PagePool.PAGE_BYTES;
+
   private final TreeMap<Long, DirtyBlock> windows = new TreeMap<>();
   private final SealedRanges sealed = new SealedRanges();
 
   /** The slice that the next block may continue; null if there is none. */
   private @Nullable OpenSlice openSlice;
+
+  /** The size of the open part at the end of the last block; 0 if there is none. */
+  private int openBytes;
+
+  /**
+   * Whether the last block of appends is about to be sealed, and takes only an open part's rest.
+   */
+  private boolean isClosing;
 
   /** A slice that so far has only full blocks, the last of which ends at {@code fileEnd}. */
   private record OpenSlice(SliceId id, int length, long fileEnd) {}
@@ -126,18 +140,78 @@ final class DirtyBlocks {
   }
 
   /** Like {@link #put}, for data that follows the earlier appends. */
-  List<Long> append(long offset, ByteBuffer src, int length, Deque<BufferPage> pages) {
-    int countMin = length <= AppendPlacement.ATOMIC_BYTES_MAX ? length : 1;
-    for (int done = 0; done < length; ) {
-      if (room() < countMin) {
-        windows.put(Math.max(offset + done, end()), new DirtyBlock(BlockPlacement.AT_END));
+  List<Long> append(
+      long offset, ByteBuffer src, int length, boolean mayContinue, Deque<BufferPage> pages) {
+    // The kernel splits a write of up to 1 MiB at most once.
+    boolean continues =
+        hasOpenPart() && !mayContinue && openBytes + length <= AppendPlacement.ATOMIC_BYTES_MAX;
+    boolean isOpen = mayContinue && length < AppendPlacement.ATOMIC_BYTES_MAX;
+    if (continues) {
+      if (room() < length) {
+        moveOpenPart(pages);
       }
-      int count = Math.min(length - done, Math.max(countMin, room()));
-      DirtyBlock last = windows.lastEntry().getValue();
-      last.put(last.dirtyBytes(), src, count, pages);
-      done += count;
+      putLast(src, length, pages);
+    } else if (length <= AppendPlacement.ATOMIC_BYTES_MAX) {
+      boolean reserves = isOpen && length > MOVED_BYTES_MAX;
+      ensureRoom(offset, reserves ? AppendPlacement.ATOMIC_BYTES_MAX : length);
+      putLast(src, length, pages);
+    } else {
+      for (int done = 0; done < length; ) {
+        ensureRoom(offset + done, 1);
+        int count = Math.min(length - done, room());
+        putLast(src, count, pages);
+        done += count;
+      }
     }
-    return List.copyOf(windows.headMap(windows.lastKey(), room() <= 0).keySet());
+    openBytes = isOpen ? length : 0;
+    return List.copyOf(windows.headMap(windows.lastKey(), room() <= 0 && !hasOpenPart()).keySet());
+  }
+
+  private void ensureRoom(long offset, int bytes) {
+    if (isClosing || room() < bytes) {
+      windows.put(Math.max(offset, end()), new DirtyBlock(BlockPlacement.AT_END));
+      isClosing = false;
+    }
+  }
+
+  private void putLast(ByteBuffer src, int count, Deque<BufferPage> pages) {
+    DirtyBlock last = windows.lastEntry().getValue();
+    last.put(last.dirtyBytes(), src, count, pages);
+  }
+
+  /** Lets a small open part start a block. A large one has room for its rest where it is. */
+  private void moveOpenPart(Deque<BufferPage> pages) {
+    DirtyBlock last = windows.lastEntry().getValue();
+    if (openBytes <= MOVED_BYTES_MAX && openBytes < last.dirtyBytes()) {
+      ByteBuffer part = last.removeLast(openBytes, pages);
+      windows.put(end(), new DirtyBlock(BlockPlacement.AT_END));
+      putLast(part, openBytes, pages);
+    }
+  }
+
+  boolean hasOpenPart() {
+    return openBytes > 0;
+  }
+
+  /** Gives up waiting for the rest of the open part. */
+  void endOpenPart() {
+    openBytes = 0;
+  }
+
+  /** Makes later writes start a new block of appends, so that this one gets no new open part. */
+  void closeAppends() {
+    isClosing = true;
+  }
+
+  /**
+   * Returns where the file ends with the dirty data, or -1 if that is appends which do not continue
+   * a file of the given length.
+   */
+  long endAfter(long length) {
+    if (!areAppends()) {
+      return Math.max(length, end());
+    }
+    return windows.firstKey() == length && end() == length + bytes() ? end() : -1;
   }
 
   /**
@@ -153,9 +227,13 @@ final class DirtyBlocks {
             - last.getValue().dirtyBytes();
   }
 
-  /** Returns the starts of all dirty blocks, in order. */
-  List<Long> starts() {
-    return List.copyOf(windows.keySet());
+  /**
+   * Returns the starts of the blocks that the caller will seal, in order: all but one that ends in
+   * an open part.
+   */
+  List<Long> takeStarts() {
+    isClosing |= !hasOpenPart();
+    return List.copyOf((hasOpenPart() ? windows.headMap(windows.lastKey()) : windows).keySet());
   }
 
   /**
@@ -184,6 +262,9 @@ final class DirtyBlocks {
     if (window == null) {
       return null;
     }
+    if (windows.isEmpty()) {
+      endOpenPart();
+    }
     List<DirtyRanges.DirtyRange> ranges = window.ranges();
     int length = window.dirtyBytes();
     int span = ranges.get(ranges.size() - 1).to();
@@ -200,7 +281,7 @@ final class DirtyBlocks {
     int sliceLength = sliceOffset + length;
     openSlice = hasOffset && window.isFull() ? new OpenSlice(slice, sliceLength, fileEnd) : null;
 
-    // A small append can reach into the next chunk, but no extent may.
+    // An append can reach into the next chunk, but no extent may.
     int chunkOffset =
         Math.min(ChunkLayout.chunkOffset(windowStart), ChunkLayout.CHUNK_BYTES - span);
     List<Extent> extents = new ArrayList<>();
@@ -242,6 +323,7 @@ final class DirtyBlocks {
       buffer.release(window.pages());
     }
     windows.clear();
+    endOpenPart();
     closeSlice();
   }
 
@@ -255,19 +337,22 @@ final class DirtyBlocks {
     return last.getKey() + ranges.get(ranges.size() - 1).to();
   }
 
-  /**
-   * Returns the dirty blocks that overlap a range. Appends are omitted, because they are sealed
-   * before they are read.
-   */
-  private Map<Long, DirtyBlock> within(long offset, long end) {
-    return areAppends() ? Map.of() : windows.subMap(offset - offset % DirtyBlock.BYTES, end);
+  /** Returns the dirty blocks that may overlap a range. */
+  private Map<Long, DirtyBlock> within(long offset, long end, boolean withAppends) {
+    return areAppends() && !withAppends
+        ? Map.of()
+        : windows.subMap(offset - DirtyBlock.BYTES + 1, end);
   }
 
-  /** Returns copies of the dirty data in a range. */
-  List<DirtyDataCopy> copy(long offset, int length) {
+  /**
+   * Returns copies of the dirty data in a range.
+   *
+   * @param withAppends whether to include appends, at their provisional offsets
+   */
+  List<DirtyDataCopy> copy(long offset, int length, boolean withAppends) {
     List<DirtyDataCopy> found = new ArrayList<>();
     long end = offset + length;
-    for (Map.Entry<Long, DirtyBlock> entry : within(offset, end).entrySet()) {
+    for (Map.Entry<Long, DirtyBlock> entry : within(offset, end, withAppends).entrySet()) {
       long start = entry.getKey();
       int from = (int) Math.max(0, offset - start);
       int to = (int) Math.min(DirtyBlock.BYTES, end - start);
@@ -280,10 +365,10 @@ final class DirtyBlocks {
     return found;
   }
 
-  /** Copies the dirty data in a range over the destination. */
+  /** Copies the dirty data in a range, except appends, over the destination. */
   void overlay(long offset, ByteBuffer dst, int dstFrom, int length) {
     long end = offset + length;
-    for (Map.Entry<Long, DirtyBlock> entry : within(offset, end).entrySet()) {
+    for (Map.Entry<Long, DirtyBlock> entry : within(offset, end, false).entrySet()) {
       long start = entry.getKey();
       int from = (int) Math.max(0, offset - start);
       int to = (int) Math.min(DirtyBlock.BYTES, end - start);

@@ -5,6 +5,7 @@ import io.curvefs.cache.CachedPlainFile;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagedBytesRange;
+import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIo;
@@ -129,13 +130,13 @@ public final class ObjectBackedFileIo implements FileIo {
   private int readWithPlacedAppends(ReadPatternTracker stream, long offset, ByteBuffer dst)
       throws IOException {
     long end = offset + dst.remaining();
-    commitAppends(end);
+    boolean hasWaited = commitAppends(end);
     long uncommittedEnd = overlay.endWithoutAppends();
     Attributes committed = store.namespace().lastKnown(inode);
-    long appendsEnd = written.readableAppendsEnd(committed);
+    long appendsEnd = Math.max(shownAppendsEnd(committed), written.readableAppendsEnd(committed));
     if (appendsEnd == 0
         && end > committed.length()
-        && written.hasMarkedBlocks()
+        && ((!hasWaited && overlay.showsAppends()) || written.hasMarkedBlocks())
         && overlay.hasUncommittedAppends()) {
       writer.drain(); // another appender has appeared, or a commit has just ended
     }
@@ -143,6 +144,16 @@ public final class ObjectBackedFileIo implements FileIo {
     chunks.requireVersion(committed.dataVersion());
     long length = Math.max(committed.length(), Math.max(uncommittedEnd, appendsEnd));
     return reader.read(stream, offset, dst, length, appendsEnd > 0);
+  }
+
+  /** See {@link WriteOverlay#shownAppendsEnd}. A commit that is ending is no other appender. */
+  private long shownAppendsEnd(Attributes committed) throws ErrorCodeException {
+    long end = overlay.shownAppendsEnd(committed);
+    if (end > 0 || !overlay.showsAppends()) {
+      return end;
+    }
+    written.awaitAppendCommit(committed.length());
+    return overlay.shownAppendsEnd(store.namespace().lastKnown(inode));
   }
 
   @Override
@@ -212,12 +223,35 @@ public final class ObjectBackedFileIo implements FileIo {
 
   @Override
   public void write(long offset, ByteBuffer src, long failuresSeen) throws IOException {
-    writer.write(offset, src, null, false, failuresSeen);
+    writer.write(offset, src, null, null, failuresSeen);
   }
 
   @Override
-  public void append(long offset, ByteBuffer src, long failuresSeen) throws IOException {
-    writer.write(offset, src, null, true, failuresSeen);
+  public void append(long offset, ByteBuffer src, AppendPart part, long failuresSeen)
+      throws IOException {
+    writer.write(offset, src, null, part, failuresSeen);
+  }
+
+  @Override
+  public void setAppending(boolean isAppending) {
+    written.unfinished.setAppending(isAppending);
+  }
+
+  @Override
+  public void onWritesReturned() {
+    written.endOpenPart();
+  }
+
+  @Override
+  public Attributes withAllAppends(AttributeSource committed) throws ErrorCodeException {
+    return withUncommitted(
+        () -> {
+          Attributes fetched = committed.get();
+          if (overlay.hasAppended()) {
+            written.awaitAppendCommit(fetched.length());
+          }
+          return fetched;
+        });
   }
 
   @Override
@@ -236,6 +270,7 @@ public final class ObjectBackedFileIo implements FileIo {
     Attributes committed = store.namespace().lastKnown(inode);
     long readableEnd = written.readableAppendsEnd(committed);
     if (end <= Math.max(committed.length(), readableEnd)
+        || shownAppendsEnd(committed) > 0
         || (readableEnd > 0 && !written.hasUnacknowledged())) {
       return false;
     }
@@ -259,7 +294,7 @@ public final class ObjectBackedFileIo implements FileIo {
   @Override
   public void writePages(ByteBuffer src, PageChanges changes, long failuresSeen)
       throws IOException {
-    writer.write(changes.offset(), src, changes, false, failuresSeen);
+    writer.write(changes.offset(), src, changes, null, failuresSeen);
   }
 
   @Override
@@ -379,10 +414,16 @@ public final class ObjectBackedFileIo implements FileIo {
     return uncommitted == null
         ? attributes
         : attributes.withUncommitted(
-            Math.max(attributes.length(), uncommitted.end()),
+            Math.max(lengthWithAppends(attributes), uncommitted.end()),
             uncommitted.mtime(),
             uncommitted.changed(),
             uncommitted.attributes());
+  }
+
+  private long lengthWithAppends(Attributes committed) {
+    return overlay.hasAppended()
+        ? overlay.lengthWithAppends(committed, committed.dataVersion() >= chunks.knownVersion())
+        : committed.length();
   }
 
   /**

@@ -85,7 +85,7 @@ final class ObjectFileReader {
   /**
    * Reads up to the given file length, and returns the number of bytes read.
    *
-   * @param withAppends whether sealed appends are read at their provisional offsets
+   * @param withAppends whether uncommitted appends are read at their provisional offsets
    */
   int read(
       ReadPatternTracker stream, long offset, ByteBuffer dst, long fileLength, boolean withAppends)
@@ -99,7 +99,7 @@ final class ObjectFileReader {
     int from = dst.position();
     // Copy the dirty data before fetching the extents. Otherwise data that is sealed or committed
     // between the two steps would be in neither.
-    List<DirtyBlocks.DirtyDataCopy> dirty = overlay.copyDirty(offset, length);
+    List<DirtyBlocks.DirtyDataCopy> dirty = overlay.copyDirty(offset, length, withAppends);
     for (int attempt = 1; ; attempt++) {
       try {
         readExtents(read, offset, dst.duplicate().limit(from + length), withAppends);

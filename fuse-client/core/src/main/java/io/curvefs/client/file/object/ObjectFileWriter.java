@@ -3,6 +3,7 @@ package io.curvefs.client.file.object;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagePool;
+import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.PageChanges;
 import io.curvefs.error.ErrorCodeException;
@@ -49,14 +50,15 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
    * <p>A write of up to one block's size is accepted entirely or not at all.
    *
    * @param changes null unless the data is pages of a mapping
-   * @param isAppend see {@link io.curvefs.client.file.FileIo#append}
+   * @param append null for a write at a fixed offset; see {@link
+   *     io.curvefs.client.file.FileIo#append}
    * @param failuresSeen see {@link io.curvefs.client.file.FileIo#write}
    */
   void write(
       long offset,
       ByteBuffer src,
       @Nullable PageChanges changes,
-      boolean isAppend,
+      @Nullable AppendPart append,
       long failuresSeen)
       throws IOException {
     state.awaitRecovered();
@@ -68,13 +70,14 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
           src.remaining() <= DirtyBlock.BYTES ? src.remaining() : DirtyBlock.BYTES - within;
       Deque<BufferPage> pages =
           // Blocks of appends start at any offset, so assume the worst alignment. At the end of a
-          // chunk, the data may also reach a third block, which needs one more page.
-          isAppend
+          // chunk, the data may also reach a third block, or take an earlier part with it to a new
+          // one, which needs one more page.
+          append != null
               ? store.buffer().acquireFor(PagePool.PAGE_BYTES - 1, length + PagePool.PAGE_BYTES)
               : store.buffer().acquireFor(within, length);
       List<Long> due;
       try {
-        due = state.write(at, src, length, changes, isAppend, pages, failuresSeen, this);
+        due = state.write(at, src, length, changes, append, pages, failuresSeen, this);
       } finally {
         store.buffer().release(pages);
       }
@@ -114,13 +117,18 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
 
   @Override
   public long send() throws ErrorCodeException {
-    return send(false);
+    // The caller may be the rest of an append, in need of memory.
+    return send(state.finishedDirtyBlocks(), false);
+  }
+
+  private void send(boolean mayInline) throws ErrorCodeException {
+    send(state.awaitDirtyBlocks(), mayInline);
   }
 
   @CanIgnoreReturnValue
-  private long send(boolean mayInline) throws ErrorCodeException {
+  private long send(List<Long> starts, boolean mayInline) throws ErrorCodeException {
     long sent = 0;
-    for (long start : state.overlay().dirtyBlockStarts()) {
+    for (long start : starts) {
       sent += sendBlock(start, mayInline);
     }
     state.untrackIfClean(this);

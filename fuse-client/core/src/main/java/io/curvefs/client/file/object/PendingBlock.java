@@ -260,7 +260,30 @@ public final class PendingBlock {
 
   /** Returns where its first extent starts, which for an append is provisional. */
   long fileStart() {
-    return (long) chunk * ChunkLayout.CHUNK_BYTES + extents.get(0).getChunkOffset();
+    return spansChunks()
+        ? fileEnd - id.length()
+        : (long) chunk * ChunkLayout.CHUNK_BYTES + extents.get(0).getChunkOffset();
+  }
+
+  /** The extent of such an append is shifted back, so that it ends with its first chunk. */
+  private boolean spansChunks() {
+    return isAppend() && fileEnd > (chunk + 1L) * ChunkLayout.CHUNK_BYTES;
+  }
+
+  /** Returns the extents that reads see in a chunk, an append's at their provisional offsets. */
+  List<Extent> extentsIn(int index) {
+    if (!spansChunks() || surviving != null) {
+      return index == chunk ? survivingExtents() : List.of();
+    }
+    int from = ChunkLayout.chunkOffset(fileStart());
+    int inFirst = ChunkLayout.CHUNK_BYTES - from;
+    Extent.Builder part = extents.get(0).toBuilder();
+    if (index == chunk) {
+      part.setChunkOffset(from).setLength(inFirst);
+    } else {
+      part.setChunkOffset(0).setSliceOffset(inFirst).setLength(id.length() - inFirst);
+    }
+    return List.of(part.build());
   }
 
   List<PendingWrite> predecessors() {

@@ -271,9 +271,12 @@ final class SealedBlockQueue {
 
   List<Extent> extents(int chunk, boolean withAppends) {
     List<Extent> extents = new ArrayList<>();
+    if (withAppends && hasAppends()) {
+      blocksOf(chunk - 1).values().forEach(block -> extents.addAll(block.extentsIn(chunk)));
+    }
     for (PendingBlock block : blocksOf(chunk).values()) {
       if (withAppends || !block.isAppend()) {
-        extents.addAll(block.survivingExtents());
+        extents.addAll(block.extentsIn(chunk));
       }
     }
     return extents;
@@ -312,6 +315,33 @@ final class SealedBlockQueue {
     boolean continues =
         !isEmpty() && hasOnlyAppends() && isContiguous && queue.getFirst().fileStart() == length;
     return continues ? queue.getLast().fileEnd() : 0;
+  }
+
+  /**
+   * Returns where a file of the given length ends with the pending blocks, or -1 if the commits
+   * would move an append from its provisional offset.
+   */
+  long endAfter(long length) {
+    long end = endOfAppendsAt(length);
+    if (end > 0) {
+      return end;
+    }
+    end = length;
+    for (PendingBlock block : queue) {
+      if (block.isAppend() && (block.isSuperseded() || block.fileStart() != end)) {
+        return -1;
+      }
+      end = Math.max(end, block.fileEnd());
+    }
+    return end;
+  }
+
+  /** Returns the size of the appends that no version of the file can include yet. */
+  long unsentAppendedBytes() {
+    return queue.stream()
+        .filter(block -> block.isAppend() && !block.isSuperseded() && !block.wasSent())
+        .mapToLong(block -> block.id().length())
+        .sum();
   }
 
   boolean hasOnlyAppends() {

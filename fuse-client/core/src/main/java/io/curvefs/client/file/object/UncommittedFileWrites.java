@@ -3,12 +3,14 @@ package io.curvefs.client.file.object;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.page.BufferPage;
+import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.file.DirtyDataRetryPolicy;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileWriters;
 import io.curvefs.client.file.PageChanges;
+import io.curvefs.client.file.UnfinishedAppend;
 import io.curvefs.client.file.object.CommitOrder.Request;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCodeException;
@@ -44,6 +46,9 @@ public final class UncommittedFileWrites {
   /** How long a flush waits for the commit of small journaled data before it sends a mark. */
   static final Duration INLINE_COMMIT_WAIT = Duration.ofSeconds(2);
 
+  /** How long a request for the file's length waits for a commit of appends. */
+  private static final Duration APPEND_COMMIT_WAIT = Duration.ofSeconds(1);
+
   /**
    * How much longer rewritten data stays dirty. That makes 30 s, as Linux allows all dirty data.
    */
@@ -59,6 +64,7 @@ public final class UncommittedFileWrites {
   final CommitOrder order;
   final ConflictState conflicts = new ConflictState();
   final DirtyDataRetryPolicy retry;
+  final UnfinishedAppend unfinished;
 
   /** The write-back state of the file. It is null unless the file uses write-back. */
   @GuardedBy("lock")
@@ -104,6 +110,7 @@ public final class UncommittedFileWrites {
     this.active = overlay.active;
     this.pending = overlay.pending;
     this.order = new CommitOrder(lock);
+    this.unfinished = new UnfinishedAppend(store.meta().state(), store.scheduler());
     this.retry = new DirtyDataRetryPolicy(store.scheduler()::nanoTime);
   }
 
@@ -188,14 +195,14 @@ public final class UncommittedFileWrites {
       ByteBuffer src,
       int length,
       @Nullable PageChanges changes,
-      boolean isAppend,
+      @Nullable AppendPart append,
       Deque<BufferPage> pages,
       long failuresSeen,
       DirtyMemoryLimiter.DirtyFile file)
       throws ErrorCodeException {
     synchronized (lock) {
       lock.requireNoFailureSince(failuresSeen);
-      if (!active.accepts(isAppend)) {
+      if (!active.accepts(append != null)) {
         return null;
       }
 
@@ -205,10 +212,73 @@ public final class UncommittedFileWrites {
         firstWriteNanos =
             store.scheduler().nanoTime(); // durable data does not count toward the age
       }
-      List<Long> due = overlay.write(offset, src, length, changes, isAppend, pages);
+      if (active.hasOpenPart()) {
+        lock.notifyAll();
+      }
+      List<Long> due = overlay.write(offset, src, length, changes, append, pages);
+      if (active.hasOpenPart()) {
+        unfinished.onAccepted();
+      }
       writtenSinceFlush = true;
       store.buffer().written(file);
       return due;
+    }
+  }
+
+  /**
+   * Returns the starts of the dirty blocks that have all data written so far. If that ends in a
+   * part of an append, it first waits for the rest.
+   */
+  List<Long> awaitDirtyBlocks() throws ErrorCodeException {
+    synchronized (lock) {
+      active.closeAppends();
+      long before = writes;
+      long deadline = lock.stallDeadline();
+      while (writes == before && active.hasOpenPart()) {
+        if (unfinished.mustWait() && deadline - store.scheduler().nanoTime() > 0) {
+          var unused = lock.tryAwaitChange(unfinished.nextCheckNanos());
+        } else {
+          endOpenPart();
+        }
+      }
+      return active.takeStarts();
+    }
+  }
+
+  /** Like {@link #awaitDirtyBlocks}, but omits a block instead of waiting for it. */
+  List<Long> finishedDirtyBlocks() {
+    synchronized (lock) {
+      if (!unfinished.isRecent()) {
+        endOpenPart();
+      }
+      return active.takeStarts();
+    }
+  }
+
+  /** See {@link FileIo#onWritesReturned}. */
+  void endOpenPart() {
+    synchronized (lock) {
+      if (active.hasOpenPart()) {
+        active.endOpenPart();
+        lock.notifyAll();
+      }
+    }
+  }
+
+  /** See {@link FileIo#withAllAppends}. */
+  void awaitAppendCommit(long committedLength) throws ErrorCodeException {
+    synchronized (lock) {
+      PendingBlock first = pending.first();
+      if (first == null || !first.isAppend() || first.fileStart() == committedLength) {
+        return;
+      }
+      long deadline = store.scheduler().nanoTime() + APPEND_COMMIT_WAIT.toNanos();
+      while (first.isPending()
+          && first.wasSent()
+          && order.isBusy()
+          && lock.tryAwaitChange(deadline)) {
+        // The reply has the length.
+      }
     }
   }
 

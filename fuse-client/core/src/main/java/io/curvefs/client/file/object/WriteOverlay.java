@@ -2,8 +2,10 @@ package io.curvefs.client.file.object;
 
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.BufferPage;
+import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.PageChanges;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.id.SliceId;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.SetAttributes;
@@ -65,6 +67,15 @@ public final class WriteOverlay {
    */
   private boolean hasMovedAppends;
 
+  /** Whether the last append {@linkplain AppendPart#isShown is shown}. */
+  private volatile boolean showsAppends;
+
+  /** The data version of the last commit of appends. */
+  private long placedVersion = -1;
+
+  /** The length of that version, with the writes that were still uncommitted then. */
+  private long placedEnd;
+
   /** Whether the last write ended with a newline. */
   private boolean endsLine;
 
@@ -95,15 +106,18 @@ public final class WriteOverlay {
       ByteBuffer src,
       int length,
       @Nullable PageChanges changes,
-      boolean isAppend,
+      @Nullable AppendPart append,
       Deque<BufferPage> pages) {
     assert Thread.holdsLock(lock);
-    beforeData(isAppend);
-    List<Long> due =
-        isAppend
-            ? active.append(offset, src, length, pages)
-            : active.put(offset, src, length, changes, pages);
-    endsLine = isAppend && src.get(src.position() - 1) == '\n';
+    beforeData(append != null);
+    List<Long> due;
+    if (append != null) {
+      showsAppends = append.isShown();
+      due = active.append(offset, src, length, append.mayContinue(), pages);
+    } else {
+      due = active.put(offset, src, length, changes, pages);
+    }
+    endsLine = append != null && src.get(src.position() - 1) == '\n';
     writtenEnd = Math.max(writtenEnd, offset + length);
     changed = store.clock().now();
     mtime = changed;
@@ -201,15 +215,19 @@ public final class WriteOverlay {
    * @param hasMoved whether the metaserver has put appends at another offset than this mount had
    *     assumed
    */
-  void committed(PendingCommit commit, long length, boolean hasMoved) {
+  void committed(PendingCommit commit, Attributes after, boolean hasMoved) {
     assert Thread.holdsLock(lock);
     attributes.committed(commit.attributes());
     hasMovedAppends |= hasMoved;
     pending.remove(commit.blocks(), BlockState.COMMITTED, store.buffer());
     publish(
         hasMoved && endWithoutAppends() == 0
-            ? length + pending.appendedBytes() + active.bytes()
+            ? after.length() + pending.appendedBytes() + active.bytes()
             : writtenEnd);
+    if (commit.request().getAppend()) {
+      placedVersion = after.dataVersion();
+      placedEnd = Math.max(after.length(), writtenEnd);
+    }
   }
 
   /**
@@ -290,6 +308,56 @@ public final class WriteOverlay {
     return hasAppended;
   }
 
+  boolean showsAppends() {
+    return showsAppends;
+  }
+
+  /**
+   * Returns where the file ends with all uncommitted data, if its appends may be read at their
+   * provisional offsets, and otherwise 0. They may if they are {@linkplain AppendPart#isShown
+   * shown}, and no other appender is known.
+   */
+  long shownAppendsEnd(Attributes committed) {
+    if (!showsAppends || hasForeignMarks(committed)) {
+      return 0;
+    }
+    synchronized (lock) {
+      long sealedEnd =
+          hasMovedAppends || !hasUncommittedAppends() ? -1 : pending.endAfter(committed.length());
+      return sealedEnd < 0 ? 0 : Math.max(0, active.endAfter(sealedEnd));
+    }
+  }
+
+  /**
+   * Returns the length of a version with the appends that it cannot include, because they will
+   * follow whatever other mounts have appended. It never counts a byte twice, so it omits a commit
+   * in flight. Call it after that version was fetched.
+   *
+   * @param isNewest whether later appends may assume that the file is at least that long
+   */
+  long lengthWithAppends(Attributes committed, boolean isNewest) {
+    // Another mount's mark includes the length of the marks that it has seen.
+    boolean mayIncludeSealed = hasForeignMarks(committed);
+    synchronized (lock) {
+      long length = committed.length() + (active.areAppends() ? active.bytes() : 0);
+      if (!mayIncludeSealed
+          && pending.hasAppends()
+          && pending.endOfAppendsAt(committed.length()) == 0) {
+        length += pending.unsentAppendedBytes();
+      }
+      if (length > writtenEnd && length > committed.length() && isNewest) {
+        writtenEnd = length; // or the file would seem to shrink during their commit
+      }
+      return placedVersion > committed.dataVersion() ? Math.max(length, placedEnd) : length;
+    }
+  }
+
+  private boolean hasForeignMarks(Attributes file) {
+    return !file.pending().isEmpty()
+        && file.pending().stream()
+            .anyMatch(mark -> !store.meta().pendingWrites().holds(mark.getWriter()));
+  }
+
   boolean hasUncommittedAppends() {
     if (!hasAppended) {
       return false;
@@ -323,12 +391,12 @@ public final class WriteOverlay {
     }
   }
 
-  List<DirtyBlocks.DirtyDataCopy> copyDirty(long offset, int length) {
+  List<DirtyBlocks.DirtyDataCopy> copyDirty(long offset, int length, boolean withAppends) {
     if (!hasHadData) {
       return List.of();
     }
     synchronized (lock) {
-      return active.copy(offset, length);
+      return active.copy(offset, length, withAppends);
     }
   }
 
@@ -404,12 +472,6 @@ public final class WriteOverlay {
   boolean hasAttributes() {
     synchronized (lock) {
       return !attributes.isEmpty();
-    }
-  }
-
-  List<Long> dirtyBlockStarts() {
-    synchronized (lock) {
-      return active.starts();
     }
   }
 
