@@ -17,8 +17,9 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Programs on two hosts append to one file. One of the hosts uses write-back. */
+/** Programs on two hosts append to one file. In a bucket, one of the hosts uses write-back. */
 @Timeout(120)
+@Tag("volumes")
 @Tag("extended")
 class ConcurrentAppendTest {
   private static final String PROGRAMS =
@@ -89,9 +90,12 @@ class ConcurrentAppendTest {
 
   @BeforeAll
   static void mount() {
-    String fileSystem = SharedCluster.newFileSystem(Storage.BUCKET);
+    String fileSystem = SharedCluster.newFileSystem();
     here = SharedCluster.get().unmounted(fileSystem);
-    there = SharedCluster.get().unmounted(fileSystem, "writeback");
+    there =
+        Storage.CHOSEN == Storage.BUCKET
+            ? SharedCluster.get().unmounted(fileSystem, "writeback")
+            : SharedCluster.get().unmounted(fileSystem);
     Mount.mountAll(here, there);
   }
 

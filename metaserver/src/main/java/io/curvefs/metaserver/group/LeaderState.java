@@ -79,6 +79,7 @@ public final class LeaderState {
   private final FreeBlockAllocator space;
   private final InlineUploadQueues uploads;
   private final RecentAppends appends;
+  private final WriteIntentIndex intents;
   private final BlockDiscardDispatcher discards;
   private final AtomicLong transactionNumbers = new AtomicLong();
 
@@ -132,6 +133,7 @@ public final class LeaderState {
     this.delegations = new LockDelegationRecalls(scheduler);
     this.space = new FreeBlockAllocator(rows);
     this.uploads = new InlineUploadQueues(rows);
+    this.intents = new WriteIntentIndex(rows);
     this.appends = new RecentAppends(scheduler);
     List<SessionId> sessions =
         rows.scan(RowKeys.sessions(), null, SESSIONS_MAX).stream()
@@ -324,6 +326,10 @@ public final class LeaderState {
   /** Blocks whose quarantine has expired and that are being discarded. */
   public BlockDiscardDispatcher discards() {
     return discards;
+  }
+
+  public WriteIntentIndex intents() {
+    return intents;
   }
 
   public RecentAppends appends() {

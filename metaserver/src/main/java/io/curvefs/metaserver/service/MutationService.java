@@ -382,6 +382,7 @@ record MutationService(
               reply(outcome, leaseInfo)
                   .setNotice(
                       ChangeNoticeService.afterChange(leadership, request, plannedOn, outcome))
+                  .setSharedBlocks(leadership.intents().onApplied(request, outcome))
                   .setLowSpace(isScarce(leadership, outcome))
                   .setForegroundLoad(request.hasRemoveEntries() && group.foreground().isPresent())
                   .build());
@@ -421,7 +422,10 @@ record MutationService(
               passed -> {
                 Outcome answered = ReplyCache.lookUp(group.rows(), id);
                 if (answered != null && answered.getKind() == Outcome.Kind.REPEATED) {
-                  return CompletableFuture.completedFuture(replayedReply(answered));
+                  return CompletableFuture.completedFuture(
+                      replayedReply(answered).toBuilder()
+                          .setSharedBlocks(leadership.intents().onApplied(request, answered))
+                          .build());
                 }
                 leadership.sentRefusals().record(request, refusal);
                 return RpcErrors.failed(refusal);

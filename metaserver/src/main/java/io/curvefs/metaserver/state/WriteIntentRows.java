@@ -59,6 +59,27 @@ public final class WriteIntentRows {
     return blocks;
   }
 
+  /** Returns the blocks for which one writer has an intent. */
+  public static BlockRangeMap<Boolean> blocksOf(RowView view, int fileSystem, long writer) {
+    BlockRangeMap<Boolean> blocks = new BlockRangeMap<>();
+    view.forEachRow(
+        RowKeys.writeIntents(fileSystem, writer),
+        row -> addBlocks(row.parse(WriteIntent.parser()), blocks));
+    return blocks;
+  }
+
+  public static Map<Long, BlockRangeMap<Boolean>> blocksByWriter(RowView view, int fileSystem) {
+    Map<Long, BlockRangeMap<Boolean>> writers = new TreeMap<>();
+    view.forEachRow(
+        RowKeys.writeIntents(fileSystem),
+        row -> {
+          WriteIntent intent = row.parse(WriteIntent.parser());
+          addBlocks(
+              intent, writers.computeIfAbsent(intent.getWriter(), absent -> new BlockRangeMap<>()));
+        });
+    return writers;
+  }
+
   private static void addBlocks(WriteIntent intent, BlockRangeMap<Boolean> into) {
     BlockRangeProtoConverter.of(intent.getRangesList()).forEach(range -> into.put(range, true));
   }

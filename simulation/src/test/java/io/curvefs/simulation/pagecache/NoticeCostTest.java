@@ -181,7 +181,6 @@ class NoticeCostTest {
         });
   }
 
-  /** Appends from several hosts need a bucket, so on a volume one of the hosts writes all lines. */
   @ParameterizedTest
   @EnumSource(names = {"BUCKET", "VOLUME"})
   void a_busy_log_takes_a_few_notices_for_each_host_and_its_followers_see_each_line(
@@ -200,7 +199,7 @@ class NoticeCostTest {
 
           for (int line = 0; line < LINES; line++) {
             byte[] bytes = filled(line + 1, LINE_BYTES);
-            writeAndSync(logs.get(storage == Storage.VOLUME ? 0 : line % CROWD), 0, bytes);
+            writeAndSync(logs.get(line % CROWD), 0, bytes);
             for (Descriptor follower : followers.values()) {
               assertThat(follower.pread((long) line * LINE_BYTES, PAGE)).isEqualTo(bytes);
             }

@@ -95,9 +95,9 @@ public interface FileIo extends FileAttributeView {
   }
 
   /**
-   * Like {@link #write}, for O_APPEND. In a bucket the offset is provisional: the commit puts the
-   * data at the end of the file, in the order of the calls, and keeps the parts of a write of up to
-   * 1 MiB together.
+   * Like {@link #write}, for O_APPEND. The offset is provisional: the commit puts the data at the
+   * end of the file, in the order of the calls, and keeps the parts of a write of up to 1 MiB
+   * together.
    *
    * @param offset the end of the file as this mount sees it
    */

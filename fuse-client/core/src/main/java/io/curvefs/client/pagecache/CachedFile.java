@@ -64,11 +64,6 @@ final class CachedFile {
   /** The handle whose content the kernel reads from a backing file, until the last close. */
   private volatile @Nullable CachedHandle passthrough;
 
-  @GuardedBy("this")
-  private @Nullable Watch watch;
-
-  private record Watch(long version, Runnable onOtherChange) {}
-
   CachedFile(InodeId inode, Scheduler scheduler, int pageBytes) {
     this.inode = inode;
     this.notifying = scheduler.newSemaphore(1, true);
@@ -164,23 +159,7 @@ final class CachedFile {
 
   // ---- versions ----
 
-  /**
-   * Registers an action that runs if this mount's next commit reveals that another host has changed
-   * the file since the given data version. The action must not block.
-   */
-  synchronized void watchNextCommit(long dataVersion, Runnable onOtherChange) {
-    if (watch == null) {
-      watch = new Watch(dataVersion, onOtherChange);
-    }
-  }
-
   synchronized void changedLocally(long previous, long dataVersion) {
-    if (watch != null && dataVersion > watch.version) {
-      if (previous != watch.version) {
-        watch.onOtherChange.run();
-      }
-      watch = null;
-    }
     state.onChangedLocally(previous, dataVersion);
     ServedPages.ServedFile pages = served;
     if (pages != null) {

@@ -90,11 +90,6 @@ public final class CachedHandle {
     return file.wouldPad(0) && file.wouldPad(actual.get().length());
   }
 
-  /** See {@link CachedFile#watchNextCommit}. */
-  public void watchNextCommit(long dataVersion, Runnable onOtherChange) {
-    file.watchNextCommit(dataVersion, onOtherChange);
-  }
-
   public void beginPassthrough() {
     file.beginPassthrough(this);
   }

@@ -52,7 +52,9 @@ public enum RecordKind {
   /** Note of an open, create or opendir: the handle for the reply. */
   NEW_HANDLE(13),
 
-  /** Note of an append: its offset, and 1 if its data has been accepted. */
+  /**
+   * Note of an append: its offset, 1 if its data has been accepted, and the bytes that did not fit.
+   */
   APPEND_OFFSET(14),
 
   /**

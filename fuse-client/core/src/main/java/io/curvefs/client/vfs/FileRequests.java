@@ -12,7 +12,6 @@ import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
-import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.pagecache.CacheValidity;
 import io.curvefs.client.pagecache.CachedHandle;
 import io.curvefs.client.pagecache.KernelWrite;
@@ -40,9 +39,7 @@ public final class FileRequests {
   private final OpenFiles files;
   private final PageCache cache;
   private final StaleReadGuard staleReads;
-  private final AppendConflictLog conflicts;
   private final NamespaceClient namespace;
-  private final MetaClient meta;
 
   /**
    * A read or write.
@@ -69,16 +66,8 @@ public final class FileRequests {
     }
   }
 
-  FileRequests(
-      Vfs vfs,
-      OpenFiles files,
-      StaleReadGuard staleReads,
-      AppendConflictLog conflicts,
-      NamespaceClient namespace,
-      MetaClient meta) {
-    this.conflicts = conflicts;
+  FileRequests(Vfs vfs, OpenFiles files, StaleReadGuard staleReads, NamespaceClient namespace) {
     this.namespace = namespace;
-    this.meta = meta;
     this.vfs = vfs;
     this.files = files;
     this.cache = files.pageCache;
@@ -209,18 +198,9 @@ public final class FileRequests {
     return reply;
   }
 
-  private boolean appendsAtCommit(int flags) {
-    return (flags & APPEND) != 0 && !meta.fileSystem().hasVolumeStorage();
-  }
-
   /** A handle that can read stays in the page cache, because it may be mapped. */
-  private boolean onlyAppends(int flags) {
-    return (flags & ACCESS_MODE) == WRITE_ONLY && appendsAtCommit(flags);
-  }
-
-  /** Returns whether the mount, and not the kernel, chooses the offset of a write. */
-  private boolean appends(Io write) {
-    return appendsAtCommit(write.flags) || (write.has(APPEND) && !write.has(DIRECT));
+  private static boolean onlyAppends(int flags) {
+    return (flags & ACCESS_MODE) == WRITE_ONLY && (flags & APPEND) != 0;
   }
 
   /** See {@link ReadOperations#borrow}. */
@@ -277,7 +257,7 @@ public final class FileRequests {
     CachedHandle handle = open.cached;
     KernelWrite.Store store = () -> store(write, handle, src);
     KernelWrite request =
-        new KernelWrite(handle, write.id, write.offset, src.remaining(), appends(write), store);
+        new KernelWrite(handle, write.id, write.offset, src.remaining(), write.has(APPEND), store);
     if (write.usesPageCache) {
       files.remoteChanges.beforeBufferedWrite(
           write.inode, write.offset, write.offset + src.remaining());
@@ -302,7 +282,7 @@ public final class FileRequests {
   }
 
   private Written store(Io write, CachedHandle handle, ByteBuffer src) throws IOException {
-    if (appendsAtCommit(write.flags)) {
+    if (write.has(APPEND)) {
       int bytes = src.remaining();
       AppendPart part =
           new AppendPart(
@@ -311,13 +291,10 @@ public final class FileRequests {
       if (part.isShown()) {
         cache.io().beforeShownAppend(handle, write.offset);
       }
-      return new Written(vfs.writes().append(write.handle, src, part), bytes);
+      long at = vfs.writes().append(write.handle, src, part);
+      return new Written(at, bytes - src.remaining());
     }
-    long at = appends(write) ? vfs.writes().appendOffset(write.handle, write.offset) : write.offset;
-    if (write.has(APPEND)) {
-      conflicts.beforeAppend(write.inode, handle, at);
-    }
-    return new Written(at, vfs.writes().write(write.handle, at, src));
+    return new Written(write.offset, vfs.writes().write(write.handle, write.offset, src));
   }
 
   /** Serves close(2). */

@@ -134,9 +134,7 @@ public final class Vfs {
             listingFilter,
             options.root());
     this.space = new SparseFileOperations(namespace, meta, files, quotas, options);
-    AppendConflictLog conflicts =
-        new AppendConflictLog(namespace, meta.state(), meta.scheduler(), writeback, pending.log());
-    this.requests = new FileRequests(this, files, staleReads, conflicts, namespace, meta);
+    this.requests = new FileRequests(this, files, staleReads, namespace);
     VfsHandover handover = new VfsHandover(state(), data, files);
     handover.inheritKernelCache();
     state().register(handover);

@@ -3,7 +3,6 @@ package io.curvefs.client.vfs;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.file.DirtyRanges.DirtyRange;
-import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.PageChanges;
 import io.curvefs.client.meta.Attributes;
@@ -16,7 +15,6 @@ import io.curvefs.client.state.RequestScope;
 import io.curvefs.client.state.StateRecord;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.id.InodeId;
 import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -149,7 +147,8 @@ public final class WriteOperations {
 
   /**
    * Appends data that the commit places, and returns its provisional offset; see {@link
-   * FileIo#append}. A resent request does not append its data again.
+   * FileIo#append}. A resent request does not append its data again. On a full volume, a part may
+   * remain in the buffer.
    */
   long append(long handle, ByteBuffer src, AppendPart part) throws IOException {
     FileHandle open = files.get(handle);
@@ -173,18 +172,25 @@ public final class WriteOperations {
     if (!notes.isEmpty()) {
       StateRecord note = notes.get(0);
       open.throwIfDataDropped();
-      if (note.get(1) == 0) { // appendOffset has noted the offset before the write
+      if (note.get(1) == 0) { // release 0.9 may note the offset before the write
         writeFully(handle, note.get(0), src);
       }
+      src.position(src.limit() - (int) note.get(2));
       return note.get(0);
     }
     Attributes known =
         open.data.withUncommitted(() -> namespace.attributesOrLast(open.data.inode()));
-    long at = pending.hasOnlyAppends(known) ? pending.show(known).length() : endOf(open.data, 0);
+    long at = pending.hasOnlyAppends(known) ? pending.show(known).length() : endOf(open.data);
     long end = at + src.remaining();
-    toWrite(handle, end)
-        .overwrite(at, end, () -> open.data.append(at, src, part, open.failuresAtOpen));
-    request.note(RecordKind.APPEND_OFFSET, at, 1);
+    try {
+      toWrite(handle, end)
+          .overwrite(at, end, () -> open.data.append(at, src, part, open.failuresAtOpen));
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.ENOSPC || src.remaining() == end - at) {
+        throw e;
+      }
+    }
+    request.note(RecordKind.APPEND_OFFSET, at, 1, src.remaining());
     return at;
   }
 
@@ -194,35 +200,8 @@ public final class WriteOperations {
     return file.withUncommitted(() -> namespace.lastKnown(file.inode())).length();
   }
 
-  /**
-   * Returns the offset for any other append. Another mount may have extended or truncated the file
-   * without the kernel's knowledge. A resent append gets the same offset again.
-   *
-   * @param offset the end of the file according to the kernel
-   */
-  public long appendOffset(long handle, long offset) throws ErrorCodeException {
-    FileIo file = files.get(handle).data;
-    RequestScope request = state.currentRequest();
-    List<StateRecord> chosen = request.inherited(RecordKind.APPEND_OFFSET);
-    if (!chosen.isEmpty()) {
-      return chosen.get(0).get(0);
-    }
-    long end = endOf(file, offset);
-    request.note(RecordKind.APPEND_OFFSET, end);
-    return end;
-  }
-
-  private long endOf(FileIo file, long offset) throws ErrorCodeException {
-    InodeId inode = file.inode();
-    long end = lengthAfterUploads(file, () -> namespace.attributesOrLast(inode));
-    return end >= offset
-        ? end // a stale, shorter length would overwrite existing data
-        : lengthAfterUploads(file, () -> namespace.freshAttributes(inode));
-  }
-
-  private long lengthAfterUploads(FileIo file, FileAttributeView.AttributeSource source)
-      throws ErrorCodeException {
-    Attributes known = file.withUncommitted(source);
+  private long endOf(FileIo file) throws ErrorCodeException {
+    Attributes known = file.withUncommitted(() -> namespace.attributesOrLast(file.inode()));
     return pending.awaitAll(known)
         ? pending.show(file.withUncommitted(() -> namespace.lastKnown(file.inode()))).length()
         : known.length();

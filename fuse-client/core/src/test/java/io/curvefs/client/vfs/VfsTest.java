@@ -505,9 +505,8 @@ class VfsTest extends OnLocalMount {
       other.vfs.handles().release(there.handle());
     }
     vfs.invalidateCaches(); // as attr_timeout does
-    assertThat(vfs.writes().appendOffset(opened.handle(), 100)).isEqualTo(150);
-    vfs.writes().write(opened.handle(), 150, random(3, 10));
-    assertThat(vfs.writes().appendOffset(opened.handle(), 150))
+    assertThat(vfs.writes().append(opened.handle(), random(3, 10))).isEqualTo(150);
+    assertThat(vfs.writes().append(opened.handle(), random(4, 10)))
         .as("not committed yet")
         .isEqualTo(160);
     vfs.writes().flush(opened.handle());
@@ -515,7 +514,9 @@ class VfsTest extends OnLocalMount {
       other.vfs.attributes().set(SetAttributes.newBuilder().setInode(file.value()).setLength(20));
     }
     vfs.invalidateCaches();
-    assertThat(vfs.writes().appendOffset(opened.handle(), 160)).as("cut elsewhere").isEqualTo(20);
+    assertThat(vfs.writes().append(opened.handle(), random(5, 10)))
+        .as("cut elsewhere")
+        .isEqualTo(20);
     vfs.handles().release(opened.handle());
   }
 

@@ -176,7 +176,7 @@ class PendingDataTest extends OnLocalMount {
 
     FutureTask<byte[]> read = waiting(() -> readThrough(handle));
     FutureTask<Long> hole = waiting(() -> vfs.space().seek(file, 0, true));
-    FutureTask<Long> end = waiting(() -> vfs.writes().appendOffset(handle, 0));
+    FutureTask<Long> end = waiting(() -> vfs.writes().append(handle, ByteBuffer.allocate(0)));
     FutureTask<Long> copied = waiting(() -> vfs.clones().copy(handle, 0, copy.handle(), 0, LENGTH));
     journal.uploadNext();
 

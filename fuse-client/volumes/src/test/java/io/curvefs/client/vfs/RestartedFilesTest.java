@@ -449,8 +449,7 @@ class RestartedFilesTest {
     writePart(handle, 0);
     vfs.state().beginRequest(8, false);
     int flags = OpenFlags.WRITE_ONLY | OpenFlags.APPEND;
-    FileRequests.Io append =
-        new FileRequests.Io(8, file, handle, PART, flags, kind == Storage.VOLUME);
+    FileRequests.Io append = new FileRequests.Io(8, file, handle, PART, flags, false);
     vfs.requests().write(append, CONTENT.slice(PART, PART));
     vfs.writes().flush(handle); // by another thread, before the reply
     crash();
@@ -458,7 +457,7 @@ class RestartedFilesTest {
     RequestScope resent = vfs.state().beginRequest(8, true);
     assertThat(vfs.requests().write(append, CONTENT.slice(PART, PART))).isEqualTo(PART);
     resent.end();
-    assertThat(vfs.writes().appendOffset(handle, PART)).isEqualTo(2 * PART);
+    assertThat(vfs.writes().lastLength(handle)).isEqualTo(2 * PART);
     close(handle);
     assertHasParts(2);
   }

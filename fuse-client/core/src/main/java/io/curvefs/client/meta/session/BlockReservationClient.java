@@ -10,6 +10,7 @@ import io.curvefs.proto.BlockRange;
 import io.curvefs.proto.Discards;
 import io.curvefs.proto.EndWriteIntents;
 import io.curvefs.proto.GetDiscards;
+import io.curvefs.proto.IntentBasis;
 import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ReadRequest;
@@ -202,10 +203,19 @@ public final class BlockReservationClient {
                 .getDiscards());
   }
 
-  /** Stores a write intent, and returns the session that did. */
-  public SessionId putIntent(RaftGroupId group, WriteIntent intent) throws ErrorCodeException {
+  /**
+   * A write intent that the metaservers have stored.
+   *
+   * @param session the one that sent it
+   * @param isShared see {@code MutateReply.shared_blocks}
+   */
+  public record StoredIntent(SessionId session, boolean isShared) {}
+
+  public StoredIntent putIntent(RaftGroupId group, WriteIntent intent, @Nullable IntentBasis basis)
+      throws ErrorCodeException {
+    MutateRequest.Builder request = MutateRequest.newBuilder().setPutWriteIntent(intent);
     return changeIntents(
-        group, MutateRequest.newBuilder().setPutWriteIntent(intent), changes.deadline());
+        group, basis == null ? request : request.setIntentBasis(basis), changes.deadline());
   }
 
   public void endIntents(RaftGroupId group, EndWriteIntents end, Deadline deadline)
@@ -214,15 +224,15 @@ public final class BlockReservationClient {
   }
 
   @CanIgnoreReturnValue
-  private SessionId changeIntents(
+  private StoredIntent changeIntents(
       RaftGroupId group, MutateRequest.Builder request, Deadline deadline)
       throws ErrorCodeException {
     meta.use(group);
     return changes.inSession(
         deadline,
         session -> {
-          changes.mutate(group, session, request, deadline);
-          return session.id;
+          MutateReply reply = changes.mutate(group, session, request, deadline);
+          return new StoredIntent(session.id, reply.getSharedBlocks());
         });
   }
 }

@@ -14,7 +14,6 @@ import io.curvefs.proto.ReadReply;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -67,9 +66,9 @@ final class BlockMapCache {
   @GuardedBy("this")
   private final Map<Integer, Long> requestedAt = new HashMap<>();
 
-  /** The last time at which the cached version was known to be the latest. */
+  /** The first version that was cached, or that of this mount's latest change. */
   @GuardedBy("this")
-  private long confirmedAt;
+  private long ownVersion = -1;
 
   /** Incremented by each {@link #invalidate}, so that responses to earlier requests are ignored. */
   @GuardedBy("this")
@@ -160,6 +159,11 @@ final class BlockMapCache {
     lengthWrittenOver = ofLength;
   }
 
+  /** Records that the uncommitted writes are going to be written again. */
+  synchronized void onWritesRestarted() {
+    lengthWrittenOver = -1;
+  }
+
   /** Resets the cache after this mount's uncommitted writes were lost. */
   synchronized void onWritesLost() {
     lengthWrittenOver = -1;
@@ -183,16 +187,18 @@ final class BlockMapCache {
   }
 
   /**
-   * Like {@link #version}, but refetches if the version was last confirmed more than {@code age}
-   * ago.
+   * Returns whether a version that this mount has not made was cached since the last call. The
+   * caller holds the ordering lock, so that no change of its own is in flight.
    */
-  FileVersion versionWithin(Duration age) throws ErrorCodeException {
-    synchronized (this) {
-      if (nanoTime.getAsLong() - confirmedAt > age.toNanos()) {
-        invalidate();
-      }
-    }
-    return version();
+  synchronized boolean takeChangedByOthers() {
+    boolean isChanged = ownVersion < dataVersion;
+    ownVersion = Math.max(ownVersion, dataVersion);
+    return isChanged;
+  }
+
+  /** Records this mount's truncation or hole. */
+  synchronized void onOwnChange(Attributes after) {
+    ownVersion = after.dataVersion();
   }
 
   /** Whether mappings are cached, and are of this version. */
@@ -293,7 +299,7 @@ final class BlockMapCache {
       dataVersion = version.dataVersion;
     }
     length = version.length;
-    confirmedAt = at;
+    ownVersion = ownVersion < 0 ? dataVersion : ownVersion;
     runs.remove((long) first * CHUNK_BLOCKS, (long) endChunk * CHUNK_BLOCKS);
     for (int index = first; index < endChunk; index++) {
       requestedAt.put(index, at);
@@ -313,10 +319,10 @@ final class BlockMapCache {
 
   /** Like {@link #committed}, for a commit that leaves written blocks uncommitted. */
   synchronized void advance(Attributes after, List<BlockRun> added) {
+    ownVersion = after.dataVersion();
     if (after.previousDataVersion() == dataVersion) {
       dataVersion = after.dataVersion();
       length = after.length();
-      confirmedAt = nanoTime.getAsLong();
       for (BlockRun run : splitAtChunks(added)) {
         if (requestedAt.containsKey(chunkOf(run.fileBlock()))) {
           runs.put(run);

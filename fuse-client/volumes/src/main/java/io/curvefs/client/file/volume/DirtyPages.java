@@ -7,13 +7,16 @@ import io.curvefs.client.file.DirtyRanges;
 import io.curvefs.client.file.DirtyRanges.DirtyRange;
 import io.curvefs.space.VolumeLayout;
 import java.nio.ByteBuffer;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Deque;
 import java.util.List;
+import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.TreeMap;
+import org.jspecify.annotations.Nullable;
 
 /** Written but uncommitted data of one file. Not thread-safe. */
 final class DirtyPages {
@@ -25,13 +28,21 @@ final class DirtyPages {
 
   /** A page's memory, and which of its bytes were written. */
   private static final class DirtyPage {
-    final BufferPage page;
-    final ByteBuffer bytes;
-    final DirtyRanges written = new DirtyRanges();
+    /** Null if the bytes are on the heap. */
+    final @Nullable BufferPage page;
 
-    DirtyPage(BufferPage page) {
+    final ByteBuffer bytes;
+    DirtyRanges written = new DirtyRanges();
+
+    DirtyPage(@Nullable BufferPage page) {
       this.page = page;
-      this.bytes = page.buffer();
+      this.bytes = page == null ? ByteBuffer.allocate(PAGE_BYTES) : page.buffer();
+    }
+
+    void addMemoryTo(Collection<BufferPage> memory) {
+      if (page != null) {
+        memory.add(page);
+      }
     }
 
     boolean isWhole() {
@@ -52,13 +63,17 @@ final class DirtyPages {
   }
 
   Collection<BufferPage> memory() {
-    return pages.values().stream().map(dirty -> dirty.page).toList();
+    List<BufferPage> memory = new ArrayList<>();
+    pages.values().forEach(dirty -> dirty.addMemoryTo(memory));
+    return memory;
   }
 
   /**
    * Buffers written data.
    *
-   * @param spare free pages to use where a page is missing; at least as many as the range touches
+   * @param spare free pages to use where a page is missing. Appends that have moved can need one
+   *     more than was acquired for them. It comes from the heap, because their commit cannot wait
+   *     for memory
    */
   void put(long offset, ByteBuffer src, int length, Deque<BufferPage> spare) {
     int done = 0;
@@ -68,7 +83,7 @@ final class DirtyPages {
       int count = Math.min(PAGE_BYTES - start, length - done);
       DirtyPage dirty = pages.get(number);
       if (dirty == null) {
-        dirty = new DirtyPage(spare.pop());
+        dirty = new DirtyPage(spare.poll());
         pages.put(number, dirty);
       }
       dirty.bytes.put(start, src, src.position(), count);
@@ -94,10 +109,78 @@ final class DirtyPages {
               older.bytes.put(range.from(), page.bytes, range.from(), range.length());
               older.written.add(range.from(), range.to());
             }
-            spare.add(page.page);
+            page.addMemoryTo(spare);
           }
         });
     return spare;
+  }
+
+  /**
+   * Moves the data from one offset on to another, which must not be below the end of the rest.
+   *
+   * @return the pages that are no longer needed
+   */
+  Collection<BufferPage> moveTail(long from, long to) {
+    NavigableMap<Long, DirtyPage> tail = new TreeMap<>(pages.tailMap(from / PAGE_BYTES, true));
+    pages.tailMap(from / PAGE_BYTES, true).clear();
+    Deque<BufferPage> spare = new ArrayDeque<>();
+    List<CopiedRange> previous = List.of(); // one page behind, because it may need two
+    for (Map.Entry<Long, DirtyPage> entry : tail.entrySet()) {
+      DirtyPage page = entry.getValue();
+      long begin = entry.getKey() * PAGE_BYTES;
+      int staying = (int) Math.max(0, from - begin);
+      List<CopiedRange> ranges = new ArrayList<>();
+      copy(page.bytes, page.written, begin, begin, staying, ranges);
+      copy(
+          page.bytes,
+          page.written,
+          begin + to - from,
+          begin + to - from + staying,
+          PAGE_BYTES,
+          ranges);
+      page.addMemoryTo(spare);
+      putAll(previous, spare);
+      previous = ranges;
+    }
+    putAll(previous, spare);
+    return spare;
+  }
+
+  /** Moves the data from an offset on to another set, which has none. */
+  void moveTailTo(DirtyPages other, long from) {
+    long number = from / PAGE_BYTES;
+    int staying = (int) (from % PAGE_BYTES);
+    DirtyPage first = pages.get(number);
+    boolean isSplit = first != null && endBefore(from) > number * PAGE_BYTES;
+    if (first != null && isSplit) {
+      List<CopiedRange> moved = new ArrayList<>();
+      copy(from, PAGE_BYTES - staying, moved);
+      other.putAll(moved, new ArrayDeque<>());
+      DirtyRanges rest = new DirtyRanges();
+      first.written.within(0, staying).forEach(range -> rest.add(range.from(), range.to()));
+      first.written = rest;
+    }
+    other.pages.putAll(pages.tailMap(number, !isSplit));
+    pages.tailMap(number, !isSplit).clear();
+  }
+
+  private void putAll(List<CopiedRange> ranges, Deque<BufferPage> spare) {
+    ranges.forEach(
+        range -> put(range.offset, ByteBuffer.wrap(range.bytes), range.bytes.length, spare));
+  }
+
+  /** Returns the end of the data below an offset, or 0 if there is none. */
+  long endBefore(long offset) {
+    for (Map.Entry<Long, DirtyPage> page :
+        pages.headMap(offset / PAGE_BYTES, true).descendingMap().entrySet()) {
+      long begin = page.getKey() * PAGE_BYTES;
+      List<DirtyRange> ranges =
+          page.getValue().written.within(0, (int) Math.min(PAGE_BYTES, offset - begin));
+      if (!ranges.isEmpty() && ranges.get(ranges.size() - 1).length() > 0) {
+        return begin + ranges.get(ranges.size() - 1).to();
+      }
+    }
+    return 0;
   }
 
   /** Returns the file offset of each page. */
@@ -140,7 +223,7 @@ final class DirtyPages {
    *
    * @param begin the file offset that the buffer and its ranges are relative to
    */
-  static void copy(
+  private static void copy(
       ByteBuffer piece,
       DirtyRanges written,
       long begin,
@@ -149,7 +232,7 @@ final class DirtyPages {
       List<CopiedRange> into) {
     int from = (int) Math.max(0, Math.min(piece.capacity(), offset - begin));
     int to = (int) Math.max(0, Math.min(piece.capacity(), offset + length - begin));
-    for (DirtyRange range : written.within(from, to)) {
+    for (DirtyRange range : from < to ? written.within(from, to) : List.<DirtyRange>of()) {
       byte[] bytes = new byte[range.length()];
       piece.get(range.from(), bytes);
       into.add(new CopiedRange(begin + range.from(), bytes));
@@ -236,11 +319,13 @@ final class DirtyPages {
     page.put(at, before, at - begin, begin + BLOCK - at);
   }
 
-  /** Saves a block's dirty data in {@code ends}, if this set contains its page. */
-  void saveTailWrites(UncommittedTailBlockCopy ends, long block) {
-    DirtyPage page = pages.get(block / PAGE_BLOCKS);
-    if (page != null) {
-      ends.save(block, page.bytes, dirtyRangesOf(block), withinPage(block));
+  /** Copies the dirty data of a file block, if it has any, over that block's content. */
+  void copyBlock(long block, ByteBuffer content) {
+    if (touches(block)) {
+      for (DirtyRange range : dirtyRangesOf(block)) {
+        content.put(
+            range.from() - withinPage(block), pageOf(block).bytes, range.from(), range.length());
+      }
     }
   }
 }

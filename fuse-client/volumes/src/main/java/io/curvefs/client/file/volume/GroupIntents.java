@@ -1,6 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.meta.session.BlockReservationClient.StoredIntent;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.EndWriteIntents;
 import io.curvefs.proto.WriteIntent;
@@ -59,6 +60,9 @@ final class GroupIntents {
     /** The session that stored it; null if no write may start under it. */
     private @Nullable SessionId session;
 
+    /** See {@link StoredIntent#isShared}. */
+    private boolean isShared;
+
     private Intent(WriteIntent message, long now) {
       this.message = message;
       this.createdAt = now;
@@ -94,8 +98,9 @@ final class GroupIntents {
   }
 
   /** Lets writes use an intent that the metaservers have stored. */
-  synchronized void stored(Intent intent, SessionId session, List<BlockRange> ranges) {
-    intent.session = session;
+  synchronized void stored(Intent intent, StoredIntent reply, List<BlockRange> ranges) {
+    intent.session = reply.session();
+    intent.isShared = reply.isShared();
     ranges.forEach(range -> usable.put(range, intent));
   }
 
@@ -124,6 +129,15 @@ final class GroupIntents {
     }
     found.forEach(this::release);
     return List.of();
+  }
+
+  synchronized boolean isShared(Intent intent) {
+    return intent.isShared;
+  }
+
+  /** Makes later writes to these blocks store a new intent. */
+  synchronized void forget(List<BlockRange> ranges) {
+    ranges.forEach(usable::remove);
   }
 
   synchronized void retain(Intent intent) {

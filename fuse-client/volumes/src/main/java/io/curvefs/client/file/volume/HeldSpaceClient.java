@@ -1,6 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.client.meta.session.BlockReservationClient.StoredIntent;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.RpcFutures;
 import io.curvefs.error.ErrorCodeException;
@@ -8,6 +9,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.EndWriteIntents;
 import io.curvefs.proto.GetHeldSpace;
+import io.curvefs.proto.IntentBasis;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.WriteIntent;
@@ -20,6 +22,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Stores write intents in the metaservers, and lists and releases the space that they hold.
@@ -37,8 +40,9 @@ public final class HeldSpaceClient implements WriteIntentStore {
   }
 
   @Override
-  public SessionId put(int group, WriteIntent intent) throws ErrorCodeException {
-    return meta.space().putIntent(new RaftGroupId(group), intent);
+  public StoredIntent put(int group, WriteIntent intent, @Nullable IntentBasis basis)
+      throws ErrorCodeException {
+    return meta.space().putIntent(new RaftGroupId(group), intent, basis);
   }
 
   @Override

@@ -5,10 +5,10 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
-import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.TreeSet;
+import java.util.stream.LongStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -22,6 +22,9 @@ final class OverwrittenBlocks {
   private final InodeId inode;
   private final BlockMapCache committed;
   private final BlockRunMap runs = new BlockRunMap();
+
+  /** Those of the blocks that were the file's partly filled last block. */
+  private final Set<Long> lastBlocks = new HashSet<>();
 
   /** The file version at the first overwrite, or null if no block was overwritten. */
   private BlockMapCache.@Nullable FileVersion foundIn;
@@ -55,9 +58,13 @@ final class OverwrittenBlocks {
     }
   }
 
-  /** Records that the data of these blocks was rewritten at their current addresses. */
-  void markRewritten(List<SuspectBlock> blocks) {
-    blocks.forEach(block -> runs.put(block.location));
+  void markLastBlock(long block) {
+    lastBlocks.add(block);
+  }
+
+  /** Whether a block was overwritten at this address. */
+  boolean contains(BlockRun block) {
+    return !block.isHole() && runs.at(block.fileBlock()).equals(block);
   }
 
   boolean covers(long block) {
@@ -66,75 +73,44 @@ final class OverwrittenBlocks {
 
   void clear() {
     runs.clear();
+    lastBlocks.clear();
     foundIn = null;
     longest = 0;
   }
 
   /**
-   * An overwritten block that may no longer contain the written data.
+   * Finds the overwritten blocks that may lack the written data in a version. Other mounts replace
+   * blocks with copies, and on a full volume zero a last block past the end that they know.
    *
-   * @param location the block's current location
-   * @param skipBytes the number of leading bytes to preserve, because another mount has written to
-   *     the same block
-   */
-  record SuspectBlock(BlockRun location, int skipBytes) {}
-
-  /**
-   * Verifies that all overwritten blocks still belong to the file at a version.
-   *
-   * @param ends the data that can be rewritten. Other mounts replace such last blocks with copies,
-   *     or zero them past the end of file that they know
-   * @return the blocks that need rewriting, or null if the caller must retry with a newer version
+   * @return their file blocks, or null if the caller must retry with a newer version
    * @throws ErrorCodeException EIO if another mount has freed some of the blocks
    */
-  @Nullable List<SuspectBlock> findSuspectBlocks(
-      BlockMapCache.FileVersion now, UncommittedTailBlockCopy ends) throws IOException {
+  @Nullable Set<Long> findSuspectBlocks(BlockMapCache.FileVersion now) throws IOException {
     BlockMapCache.FileVersion then = foundIn;
     if (then == null || then.dataVersion() == now.dataVersion()) {
-      return List.of();
+      return Set.of();
     }
     boolean exposed =
         now.length() < longest && now.length() % BLOCK != 0 && covers(now.length() / BLOCK);
-    List<SuspectBlock> doubtful = new ArrayList<>();
-    for (BlockRun run : splitAt(ends.blocks())) {
+    Set<Long> suspects = new HashSet<>(lastBlocks);
+    for (BlockRun run : runs.all()) {
       BlockMapCache.BlockMapping located = committed.locate(run.fileBlock(), run.end());
       if (!located.version().equals(now)) {
         return null;
       }
-      BlockRun found = located.runs().get(0);
-      boolean same = BlockRunMap.of(located.runs()).all().equals(List.of(run));
-      boolean isKept = ends.has(run.fileBlock()) && !found.isHole();
-      if (exposed || !(same || isKept)) {
-        throw new ErrorCodeException(
-            ErrorCode.EIO,
-            "inode "
-                + inode
-                + " was truncated or replaced by another client while this mount was writing it");
-      }
-      if (isKept) {
-        long behind = same ? then.length() - found.fileBlock() * BLOCK : 0;
-        doubtful.add(new SuspectBlock(found, (int) Math.max(0, Math.min(BLOCK, behind))));
-      }
-    }
-    return doubtful;
-  }
-
-  /** Returns all runs, with each of the given blocks split off as its own run. */
-  private List<BlockRun> splitAt(Set<Long> blocks) {
-    List<BlockRun> cut = new ArrayList<>();
-    for (BlockRun run : runs.all()) {
-      long at = run.fileBlock();
-      for (long block : new TreeSet<>(blocks).subSet(at, run.end())) {
-        if (at < block) {
-          cut.add(run.part(at, block));
+      for (BlockRun found : located.runs()) {
+        if (exposed || found.isHole()) {
+          throw new ErrorCodeException(
+              ErrorCode.EIO,
+              "inode "
+                  + inode
+                  + " was truncated or replaced by another client while this mount was writing it");
         }
-        cut.add(run.part(block, block + 1));
-        at = block + 1;
-      }
-      if (at < run.end()) {
-        cut.add(run.part(at, run.end()));
+        if (!found.equals(run.part(found.fileBlock(), found.end()))) {
+          LongStream.range(found.fileBlock(), found.end()).forEach(suspects::add);
+        }
       }
     }
-    return cut;
+    return suspects;
   }
 }

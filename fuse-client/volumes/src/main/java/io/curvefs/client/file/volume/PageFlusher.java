@@ -12,10 +12,10 @@ import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
-import java.util.Set;
+import java.util.function.LongPredicate;
+import java.util.stream.LongStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -39,16 +39,13 @@ final class PageFlusher {
   private final BlockMapCache committed;
   private final ReservedBlockPool pool;
 
-  /** Uncommitted blocks of earlier write-outs. Guarded by the owning writer's ordering lock. */
-  private final BlockRunMap pending;
-
-  private final PartlyWrittenBlocks parts;
+  private final WrittenBlocks written;
 
   /** The session that reserved the pending blocks, or null if there are none. */
   private final @Nullable SessionId owner;
 
   private final DirtyPages pages;
-  private final VolumeDevices.UnflushedVolumes unflushed;
+  private final long appendsFrom;
   private final IoAction overwriteCheck;
   private final ParallelTransferRunner writes;
 
@@ -57,9 +54,6 @@ final class PageFlusher {
 
   /** Committed blocks that were overwritten. */
   private final List<BlockRun> overwritten = new ArrayList<>();
-
-  /** The overwritten blocks that were the file's partly filled last block. */
-  private final Set<Long> endBlocks = new HashSet<>();
 
   /** Blocks taken from the pool, in the order of {@link #added}; some may not be written yet. */
   private final List<ReservedRanges> taken = new ArrayList<>();
@@ -83,9 +77,6 @@ final class PageFlusher {
 
   /**
    * @param pool supplies new blocks
-   * @param parts tracks which new blocks are only partly written
-   * @param owner the session that reserved the pending blocks, or null if there are none
-   * @param unflushed records the volumes written to
    * @param overwriteCheck see {@link UncommittedVolumeWrites#requireMayOverwrite}
    */
   PageFlusher(
@@ -93,23 +84,19 @@ final class PageFlusher {
       InodeId inode,
       BlockMapCache committed,
       ReservedBlockPool pool,
-      BlockRunMap pending,
-      PartlyWrittenBlocks parts,
-      @Nullable SessionId owner,
+      WrittenBlocks written,
       UncommittedVolumeWrites.WriteOut batch,
-      VolumeDevices.UnflushedVolumes unflushed,
       IoAction overwriteCheck) {
     this.overwriteCheck = overwriteCheck;
     this.store = store;
     this.inode = inode;
     this.committed = committed;
     this.pool = pool;
-    this.pending = pending;
-    this.parts = parts;
-    this.owner = owner;
+    this.written = written;
+    this.owner = written.session();
     this.pages = batch.pages();
     this.earmarked = batch.earmarked();
-    this.unflushed = unflushed;
+    this.appendsFrom = batch.appendsFrom();
     this.writes = new ParallelTransferRunner(store.transfers(), store.scheduler());
   }
 
@@ -190,7 +177,7 @@ final class PageFlusher {
               .toList();
       if (!located.version().equals(now.version)) {
         for (BlockRun part : same) {
-          fillAgain(part, located.validBytes());
+          fillUnwritten(part, located.validBytes());
         }
       }
       overwriteCheck.run();
@@ -201,7 +188,7 @@ final class PageFlusher {
     return now;
   }
 
-  private void fillAgain(BlockRun run, long fileValid) throws IOException {
+  private void fillUnwritten(BlockRun run, long fileValid) throws IOException {
     for (long block = run.fileBlock(); block < run.end(); block++) {
       if (!pages.isWhole(block)) {
         fill(block, run, fileValid);
@@ -248,17 +235,6 @@ final class PageFlusher {
     }
   }
 
-  /** Saves the data written in place to the file's current or former last blocks. */
-  void saveTailWrites(UncommittedTailBlockCopy ends) {
-    Set<Long> blocks = new HashSet<>(endBlocks);
-    blocks.addAll(ends.blocks());
-    for (long block : blocks) {
-      if (overwritten.stream().anyMatch(run -> run.fileBlock() <= block && block < run.end())) {
-        pages.saveTailWrites(ends, block);
-      }
-    }
-  }
-
   private void writePages(long firstPage, int count) throws IOException {
     long from = firstPage * DirtyPages.PAGE_BLOCKS;
     long to = from + (long) count * DirtyPages.PAGE_BLOCKS;
@@ -280,22 +256,63 @@ final class PageFlusher {
       BlockRun run = place.run;
       if (run.isHole()) {
         writeNew(run, place.version.length());
+      } else if (place.ownership.session == null) {
+        overwrite(place);
       } else {
-        if (place.ownership.session == null) {
-          overwritten.add(run);
-          long length = place.version.length();
-          long end = length / BLOCK;
-          if (length % BLOCK != 0 && run.fileBlock() <= end && end < run.end()) {
-            endBlocks.add(end);
-          }
-        }
-        for (long block = run.fileBlock(); block < run.end(); block++) {
-          complete(block, run, place.valid, place.ownership.session == null);
-        }
-        submitWrite(run, place.ownership, place.version);
-        lastAddress = run.address() + run.count() - 1;
+        write(run, place);
       }
     }
+  }
+
+  /** Writes those committed blocks that may change in place, and leaves the rest to the commit. */
+  private void overwrite(MappedRun place) throws IOException {
+    BlockRun run = place.run;
+    long length = place.version.length();
+    LongPredicate isLast = block -> length % BLOCK != 0 && block == length / BLOCK;
+    LongPredicate needsSoleWriter = block -> !pages.isWhole(block) || isLast.test(block);
+    // Appends that the commit is going to move must not replace the data at their old offset.
+    long endBlock = length > appendsFrom ? appendsFrom / BLOCK : Long.MAX_VALUE;
+    boolean isSoleWriter =
+        LongStream.range(run.fileBlock(), run.end()).anyMatch(needsSoleWriter)
+            && tryBecomeSoleWriter(place);
+    long begin = run.fileBlock();
+    for (long block = begin; block <= run.end(); block++) {
+      if (block < Math.min(run.end(), endBlock) && (isSoleWriter || !needsSoleWriter.test(block))) {
+        if (isLast.test(block)) {
+          written.overwritten.markLastBlock(block);
+        }
+        continue;
+      }
+      if (begin < block) {
+        overwritten.add(run.part(begin, block));
+        write(run.part(begin, block), place);
+      }
+      if (block < run.end()) {
+        written.mergeAtCommit(block);
+      }
+      begin = block + 1;
+    }
+  }
+
+  private boolean tryBecomeSoleWriter(MappedRun place) throws ErrorCodeException {
+    if (store.sharedFiles().contains(inode)) {
+      return false;
+    }
+    WriteIntents.Permit permit = permit(place.run, place.ownership, place.version);
+    if (permit.isOfSoleWriter()) {
+      written.holdUntilCommit(permit);
+      return true;
+    }
+    permit.close();
+    store.sharedFiles().add(inode);
+    return false;
+  }
+
+  /** Writes a part of a run that already has blocks. */
+  private void write(BlockRun part, MappedRun place) throws IOException {
+    fillUnwritten(part, place.valid);
+    submitWrite(part, place.ownership, place.version);
+    lastAddress = part.address() + part.count() - 1;
   }
 
   /** Maps a range of blocks, including written but uncommitted ones. */
@@ -303,7 +320,7 @@ final class PageFlusher {
     BlockMapCache.BlockMapping below = committed.locateToWrite(from, to);
     BlockOwnership committedOnes = new BlockOwnership(null, below.requestedAt());
     List<MappedRun> places = new ArrayList<>();
-    for (BlockRun over : pending.within(from, to)) {
+    for (BlockRun over : written.pending.within(from, to)) {
       if (!over.isHole()) {
         if (owner == null) {
           throw new IllegalStateException("pending blocks have no owner");
@@ -323,23 +340,6 @@ final class PageFlusher {
       }
     }
     return places;
-  }
-
-  /**
-   * Fills in the unwritten part of a block in its page.
-   *
-   * @param isCommitted whether writes to the block are visible to other mounts
-   */
-  private void complete(long block, BlockRun where, long fileValid, boolean isCommitted)
-      throws IOException {
-    if (pages.isWhole(block)) {
-      parts.markFullyWritten(block);
-      return;
-    }
-    if (!isCommitted) {
-      parts.add(block, where.isHole(), pages.dirtyRangesOf(block), DirtyPages.withinPage(block));
-    }
-    fill(block, where, fileValid);
   }
 
   /**
@@ -411,7 +411,10 @@ final class PageFlusher {
       throw VolumeMetadataClient.sessionLost();
     }
     for (long block = hole.fileBlock(); block < hole.end(); block++) {
-      complete(block, hole, 0, false);
+      if (!pages.isWhole(block)) {
+        written.markPadded(block);
+        fill(block, hole, 0);
+      }
     }
     BlockOwnership reserved = new BlockOwnership(blocks.session(), 0);
     long fileBlock = hole.fileBlock();
@@ -430,12 +433,12 @@ final class PageFlusher {
       throws IOException {
     writes.awaitSlot(); // this wait may leave the lease in doubt or the mapping expired
     ownership.await(store); // wait here rather than on a shared transfer thread
-    permit(run, ownership).close(); // likewise, and parallel transfers then share one intent
+    permit(run, ownership, of).close(); // likewise, and parallel transfers then share one intent
     WritableParts known = refreshed(run, new WritableParts(List.of(run), ownership, of));
-    unflushed.add(store.devices(), run.range());
+    written.unflushed().add(store.devices(), run.range());
     writes.submit(
         () -> {
-          try (WriteIntents.Permit permit = permit(run, ownership)) {
+          try (WriteIntents.Permit permit = permit(run, ownership, of)) {
             ownership.await(store); // the lease may have come into doubt while queued
             ownership.check(store);
             if (ownership.session == null) {
@@ -455,16 +458,19 @@ final class PageFlusher {
         });
   }
 
-  private WriteIntents.Permit permit(BlockRun run, BlockOwnership ownership)
+  private WriteIntents.Permit permit(
+      BlockRun run, BlockOwnership ownership, BlockMapCache.@Nullable FileVersion of)
       throws ErrorCodeException {
-    return store
-        .intents()
-        .permit(
-            store.meta().groupOf(inode),
-            run.range(),
-            () ->
-                ownership.session == null
-                    ? committed.blocksNear(run.fileBlock())
-                    : pool.unusedAfter(run.range()));
+    int group = store.meta().groupOf(inode);
+    return ownership.session != null
+        ? store.intents().permit(group, run.range(), () -> pool.unusedAfter(run.range()))
+        : store
+            .intents()
+            .permitOverwrite(
+                group,
+                run.range(),
+                () -> committed.blocksNear(run.fileBlock()),
+                inode,
+                Objects.requireNonNull(of));
   }
 }

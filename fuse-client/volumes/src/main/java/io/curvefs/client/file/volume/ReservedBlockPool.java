@@ -196,28 +196,32 @@ final class ReservedBlockPool {
   }
 
   /**
-   * Takes one block on a best-effort basis. Sends at most one request and does not wait for other
-   * writers.
+   * Takes one block without waiting for space or for other writers.
    *
    * @param inode an inode of the group, on whose behalf the block is requested
    * @param afterAddress the address after which the block should preferably be placed; 0 for
    *     anywhere
-   * @return the block, or null if none is available now
+   * @return the block, or null if the volumes have no free block now
    */
   @Nullable ReservedRanges tryTakeOne(InodeId inode, long afterAddress) throws ErrorCodeException {
-    ReservedRanges here = tryTakeOne(afterAddress);
-    if (here != null) {
-      return here;
-    }
-    try {
-      add(meta.reserveSpare(inode, poolSet, afterAddress));
-    } catch (ErrorCodeException e) {
-      if (SpaceWaiters.isOutOfSpace(e.errorCode()) || SpaceWaiters.isOutage(e.errorCode())) {
-        return null;
+    while (true) {
+      int wanted;
+      synchronized (this) {
+        ReservedRanges here = tryTakeOne(afterAddress);
+        if (here != null) {
+          return here;
+        }
+        wanted = scarce ? 1 : STEP_MIN;
       }
-      throw e;
+      try {
+        add(meta.reserveSpare(inode, poolSet, wanted, afterAddress));
+      } catch (ErrorCodeException e) {
+        if (SpaceWaiters.isOutOfSpace(e.errorCode())) {
+          return null;
+        }
+        throw e;
+      }
     }
-    return tryTakeOne(afterAddress);
   }
 
   private synchronized @Nullable ReservedRanges tryTakeOne(long afterAddress)
@@ -481,7 +485,7 @@ final class ReservedBlockPool {
     return new ReservedRanges(owner, number, free.take(count, afterAddress, room));
   }
 
-  /** Returns blocks that were taken but never written. They become earmarked again. */
+  /** Returns blocks that were taken, and that no write can reach. They become earmarked again. */
   synchronized void putBack(ReservedRanges unused) {
     dropIfSessionEnded();
     for (BlockRange range : unused.ranges()) {
@@ -550,7 +554,7 @@ final class ReservedBlockPool {
       return false;
     }
     try {
-      add(meta.reserveSpare(inode, poolSet, 0));
+      add(meta.reserveSpare(inode, poolSet, 1, 0));
     } catch (ErrorCodeException e) {
       closeWindows();
     }

@@ -163,9 +163,9 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   }
 
   @Override
-  public BlockGrant reserveSpare(InodeId inode, String poolSet, long afterAddress)
+  public BlockGrant reserveSpare(InodeId inode, String poolSet, int blocks, long afterAddress)
       throws ErrorCodeException {
-    return reserve(request(inode, poolSet, 1, 1, afterAddress));
+    return reserve(request(inode, poolSet, blocks, 1, afterAddress));
   }
 
   private static Reserve.Builder request(
@@ -238,6 +238,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   @Override
   public void releaseBlocks(int group, SessionId session, long numberMax, List<BlockRange> ranges)
       throws ErrorCodeException {
+    keeper.intents().beforeReturn(group, ranges);
     release(group, session, numberMax, ranges, keeper.intents().mayReach(ranges));
   }
 

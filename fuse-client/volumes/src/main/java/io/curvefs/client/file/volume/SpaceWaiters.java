@@ -184,7 +184,7 @@ final class SpaceWaiters {
         || refusal == ErrorCode.SPACE_HELD_OPEN;
   }
 
-  static boolean isOutage(ErrorCode refusal) {
+  private static boolean isOutage(ErrorCode refusal) {
     return refusal == ErrorCode.BUSY
         || refusal == ErrorCode.TIMED_OUT
         || refusal == ErrorCode.UNREACHABLE;

@@ -9,16 +9,18 @@ import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileWriters;
+import io.curvefs.client.file.UnfinishedAppend;
 import io.curvefs.client.file.volume.VolumeBlockCommitter.CommitInput;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
-import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
 import java.util.Objects;
@@ -36,7 +38,11 @@ import org.slf4j.LoggerFactory;
  */
 final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   private static final Logger log = LoggerFactory.getLogger(UncommittedVolumeWrites.class);
-  private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
+
+  /** The offset of the uncommitted appends if there are none. */
+  static final long NO_APPENDS = Long.MAX_VALUE;
+
+  private static final Duration COMMIT_WAIT_MAX = Duration.ofSeconds(1);
 
   private final VolumeIoContext store;
   private final InodeId inode;
@@ -72,6 +78,23 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   /** End offset of all data written since the last commit; 0 if there is none. */
   @GuardedBy("this")
   private long writtenEnd;
+
+  /** The data from here to {@link #writtenEnd} was appended, so its offset is provisional. */
+  @GuardedBy("this")
+  private long appendsFrom = NO_APPENDS;
+
+  /** The size of the last append if the rest of its write(2) may follow, and otherwise 0. */
+  @GuardedBy("this")
+  private int openPartBytes;
+
+  final UnfinishedAppend unfinished;
+
+  @GuardedBy("this")
+  private long appendCount;
+
+  /** The number of commits that have begun. */
+  @GuardedBy("this")
+  private long commitCount;
 
   /** End offset of the part of that data already written to blocks; 0 if there is none. */
   @GuardedBy("this")
@@ -131,6 +154,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     this.committed = committed;
     this.pending = pending;
     this.commit = commit;
+    this.unfinished = new UnfinishedAppend(store.state(), store.scheduler());
     this.scheduler =
         new WriteOutScheduler(store.background(), store.nanoTime(), backgroundWriteOut);
   }
@@ -144,7 +168,6 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     if (writtenEnd == 0) {
       return stamp;
     }
-    commit.copyTailWrites(offset, length, overlay);
     sent.copy(offset, length, overlay);
 
     if (sending != null) {
@@ -194,14 +217,6 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
       known.unearmark(earmarked);
     }
     earmarked = 0;
-  }
-
-  /**
-   * Whether the file's partly filled last block is dirty, in which case the write-out zeroes it
-   * past the end of the file.
-   */
-  synchronized boolean appendsToLastBlock(long length) {
-    return length % BLOCK != 0 && buffered.touches(length / BLOCK);
   }
 
   synchronized void setDurabilityListener(DurabilityListener listener) {
@@ -255,8 +270,135 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     return earmarked > 0;
   }
 
-  /** Buffers data and takes over the blocks earmarked for it. */
-  synchronized void put(
+  /**
+   * Buffers data and takes over the blocks earmarked for it. Does nothing, and returns false, if
+   * the data would overlap or follow uncommitted appends.
+   */
+  synchronized boolean tryPut(
+      long at, ByteBuffer src, int length, Deque<BufferPage> spare, int blocks, long failuresSeen)
+      throws ErrorCodeException {
+    if (at + length > appendsFrom) {
+      return false;
+    }
+    put(at, src, length, spare, blocks, failuresSeen);
+    return true;
+  }
+
+  /** Returns the provisional offset of an append to a file of this length. */
+  synchronized long appendOffset(long length) {
+    return appendsFrom == NO_APPENDS ? Math.max(length, writtenEnd) : writtenEnd;
+  }
+
+  /** Like {@link #tryPut}, at the {@link #appendOffset}. No commit covers only a part of it. */
+  synchronized void append(
+      long end,
+      ByteBuffer src,
+      int length,
+      boolean mayContinue,
+      Deque<BufferPage> spare,
+      int blocks,
+      long failuresSeen)
+      throws ErrorCodeException {
+    long at = appendOffset(end);
+    put(at, src, length, spare, blocks, failuresSeen);
+    appendsFrom = Math.min(appendsFrom, at);
+    appendCount++;
+    endOpenPart();
+    if (mayContinue) {
+      openPartBytes = length;
+      unfinished.onAccepted();
+    }
+  }
+
+  /** Lets write-outs include the last append. */
+  synchronized void endOpenPart() {
+    if (openPartBytes > 0) {
+      openPartBytes = 0;
+      store.scheduler().signalAll(this);
+    }
+  }
+
+  /** Waits until write-outs include all appends so far. */
+  synchronized void awaitOpenPart() throws ErrorCodeException {
+    long before = appendCount;
+    while (appendCount == before && openPartBytes > 0) {
+      if (unfinished.mustWait()) {
+        await(unfinished.nextCheckNanos());
+      } else {
+        endOpenPart();
+      }
+    }
+  }
+
+  /** Waits briefly for a commit in flight. */
+  synchronized void awaitCommit() throws ErrorCodeException {
+    long deadline = store.scheduler().nanoTime() + COMMIT_WAIT_MAX.toNanos();
+    while (committing && deadline - store.scheduler().nanoTime() > 0) {
+      await(deadline);
+    }
+  }
+
+  @GuardedBy("this")
+  private void await(long deadline) throws ErrorCodeException {
+    try {
+      store.scheduler().waitOn(this, Math.max(1, deadline - store.scheduler().nanoTime()));
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new ErrorCodeException(ErrorCode.EINTR);
+    }
+  }
+
+  synchronized long appendsFrom() {
+    return appendsFrom;
+  }
+
+  /** Whether there are appends that are not at the end of a file of this length. */
+  synchronized boolean hasMisplacedAppends(long length) {
+    return appendsFrom != NO_APPENDS && appendsFrom != endWithoutAppends(length);
+  }
+
+  @GuardedBy("this")
+  private long endWithoutAppends(long length) {
+    long end = Math.max(sent.endBefore(appendsFrom), buffered.endBefore(appendsFrom));
+    return Math.max(Math.max(length, end), sending == null ? 0 : sending.endBefore(appendsFrom));
+  }
+
+  /**
+   * Moves the appends to the end of a file of this length, and makes all data dirty again. The
+   * caller holds the ordering lock.
+   */
+  synchronized void moveAppends(long length) {
+    stamp++;
+    pending.clear();
+    earmarked += commit.blocks().putBack();
+    committed.onWritesRestarted();
+    redirty();
+    long to = endWithoutAppends(length);
+    store.buffer().release(buffered.moveTail(appendsFrom, to));
+    writtenEnd += to - appendsFrom;
+    appendsFrom = to;
+    store.listener().localWritesLost(inode); // the kernel may have them at their old offset
+  }
+
+  /** Records that the appends before an offset have their final place. */
+  synchronized void fixAppendsBefore(long end) {
+    appendsFrom = end >= writtenEnd ? NO_APPENDS : Math.max(appendsFrom, end);
+  }
+
+  /** Returns the end of the data that is written to blocks, or 0 if there is none. */
+  synchronized long sentEnd() {
+    return sentEnd;
+  }
+
+  /** Returns a copy of the uncommitted data within a range. */
+  List<DirtyPages.CopiedRange> copy(long offset, int length) {
+    List<DirtyPages.CopiedRange> ranges = new ArrayList<>();
+    var unused = overlay(offset, length, ranges);
+    return ranges;
+  }
+
+  @GuardedBy("this")
+  private void put(
       long at, ByteBuffer src, int length, Deque<BufferPage> spare, int blocks, long failuresSeen)
       throws ErrorCodeException {
     if (failures > failuresSeen) {
@@ -309,8 +451,9 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
    *
    * @param earmarked the number of blocks earmarked for them
    * @param end the end offset of all data written so far
+   * @param appendsFrom the provisional offset of the appends, or {@link #NO_APPENDS}
    */
-  record WriteOut(DirtyPages pages, int earmarked, long end) {}
+  record WriteOut(DirtyPages pages, int earmarked, long end, long appendsFrom) {}
 
   /**
    * Takes the buffered pages; see {@link VolumeWriter#writeOut}. The caller holds the ordering lock
@@ -318,8 +461,21 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
    */
   synchronized WriteOut beginWriteOut(boolean all) {
     store.buffer().sent(this);
-    WriteOut batch = new WriteOut(buffered, earmarked, writtenEnd);
-    buffered = all ? new DirtyPages() : batch.pages.takeShortTail(PageFlusher.PAGES_PER_WRITE);
+    DirtyPages pages = buffered;
+    buffered = new DirtyPages();
+    long end = writtenEnd;
+    if (openPartBytes > 0 && !unfinished.isRecent()) {
+      endOpenPart();
+    } else if (openPartBytes > 0) { // or another mount's data could come between it and the rest
+      pages.moveTailTo(buffered, writtenEnd - openPartBytes);
+      end = pages.endBefore(Long.MAX_VALUE);
+    }
+    if (!all) {
+      DirtyPages tail = pages.takeShortTail(PageFlusher.PAGES_PER_WRITE);
+      store.buffer().release(tail.mergeNewer(buffered));
+      buffered = tail;
+    }
+    WriteOut batch = new WriteOut(pages, earmarked, end, appendsFrom);
     earmarked = 0;
     sending = batch.pages;
     return batch;
@@ -414,6 +570,8 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     durability.onDropped();
     writtenEnd = 0;
     sentEnd = 0;
+    appendsFrom = NO_APPENDS;
+    endOpenPart();
     attributes.clear();
     scheduler.onDropped();
     releaseBlocks();
@@ -445,8 +603,11 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   /** The caller holds the ordering lock until {@link #endCommit}. */
   synchronized CommitInput beginCommit() {
     committing = true;
+    commitCount++;
     return new CommitInput(
         pending.all(),
+        sent,
+        appendsFrom,
         sentEnd,
         // an explicitly set mtime applies only once all data is committed
         buffered.isEmpty() ? mtime : changed,
@@ -470,6 +631,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     }
     // makes writers still waiting for memory request the next commit
     store.buffer().sendCompleted(0);
+    fixAppendsBefore(sentEnd);
     sentEnd = 0;
     scheduler.onCommitted();
     if (buffered.isEmpty()) {
@@ -477,16 +639,14 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
       durability.onDurable();
     }
     store.listener().changedLocally(inode, after.previousDataVersion(), after.dataVersion());
-    if (done.wasRestored()) {
-      store.listener().localWritesLost(inode); // the kernel's pages may predate the rewrite
-    }
   }
 
   /**
-   * @param failure see {@link #failed}; ignored if the commit succeeded
+   * @param failure see {@link #failed}; ignored if the commit has not failed
    */
   synchronized void endCommit(boolean succeeded, @Nullable IOException failure) {
     committing = false;
+    store.scheduler().signalAll(this);
     if (!succeeded) {
       failed(failure);
     }
@@ -529,16 +689,27 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     Timestamp modified;
     Timestamp lastChange;
     SetAttributes set;
+    long appended;
+    long commits;
     synchronized (this) {
+      appended = committing || inDoubtBase != null ? 0 : Math.max(0, writtenEnd - appendsFrom);
+      commits = commitCount;
       end = writtenEnd;
       modified = mtime;
       lastChange = changed;
       set = attributes.get();
     }
     Attributes last = source.get();
+    if (appended > 0 && commits == commitCount()) { // so the committed length cannot include them
+      end = Math.max(end, last.length() + appended);
+    }
     return end == 0
         ? last
         : last.withUncommitted(Math.max(last.length(), end), modified, lastChange, set);
+  }
+
+  private synchronized long commitCount() {
+    return commitCount;
   }
 
   synchronized long failures() {

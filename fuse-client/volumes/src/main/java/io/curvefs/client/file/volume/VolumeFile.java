@@ -1,11 +1,13 @@
 package io.curvefs.client.file.volume;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.cache.readahead.ReadAheadPlanner;
 import io.curvefs.cache.readahead.ReadAheadPlanner.ReadAheadLimits;
 import io.curvefs.cache.readahead.ReadPattern;
+import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileWriters;
@@ -50,6 +52,9 @@ final class VolumeFile implements FileIo {
   private final VolumeWriter writer;
   final UncommittedVolumeWrites writes;
 
+  /** Null unless this mount has appended to the file. */
+  private volatile @Nullable AppendPart lastAppend;
+
   VolumeFile(VolumeIoContext store, @Nullable VolumeCache cache, InodeId inode) {
     this.store = store;
     this.inode = inode;
@@ -88,6 +93,19 @@ final class VolumeFile implements FileIo {
 
   @Override
   public int read(ReadPatternTracker stream, long offset, ByteBuffer dst, Attributes attributes)
+      throws IOException {
+    boolean hasCommitted = commitAppends(offset + dst.remaining());
+    return readAsOf(
+        stream, offset, dst, hasCommitted ? withUncommitted(this::lastKnown) : attributes);
+  }
+
+  private Attributes lastKnown() throws ErrorCodeException {
+    Attributes seen = store.meta().lastSeen(inode);
+    return seen != null ? seen : store.meta().attributes(inode);
+  }
+
+  private int readAsOf(
+      ReadPatternTracker stream, long offset, ByteBuffer dst, Attributes attributes)
       throws IOException {
     committed.invalidateIfOlderThan(attributes.dataVersion());
     int length = (int) Math.min(dst.remaining(), Math.max(0, attributes.length() - offset));
@@ -177,7 +195,9 @@ final class VolumeFile implements FileIo {
     boolean taken = false;
     try {
       int length = blocks < needed ? lengthFor(blocks, at, wanted) : wanted;
-      writes.put(at, src, length, spare, blocks, failuresSeen);
+      while (!writes.tryPut(at, src, length, spare, blocks, failuresSeen)) {
+        flush(); // gives the appends their final offsets
+      }
       taken = true;
       return length;
     } finally {
@@ -185,6 +205,103 @@ final class VolumeFile implements FileIo {
         writes.pool().unearmark(blocks);
       }
     }
+  }
+
+  @Override
+  public void append(long offset, ByteBuffer src, AppendPart part, long failuresSeen)
+      throws IOException {
+    writes.recordBasis();
+    lastAppend = part;
+    int start = src.position();
+    while (src.hasRemaining()) {
+      appendWhole(offset + src.position() - start, src, part, failuresSeen);
+    }
+  }
+
+  /** Buffers up to {@link #WRITE_BYTES_MAX} at once, or what fits if the volumes are full. */
+  private void appendWhole(long end, ByteBuffer src, AppendPart part, long failuresSeen)
+      throws IOException {
+    int length = Math.min(src.remaining(), WRITE_BYTES_MAX);
+    long at = writes.appendOffset(end);
+    Deque<BufferPage> spare = store.buffer().acquireFor(at, length);
+    int blocks = 0;
+    try {
+      int needed = blocksToEarmark(at, length);
+      ErrorCodeException full = null;
+      try {
+        while (blocks < needed) {
+          blocks += earmark(needed - blocks, needed - blocks, at / BLOCK);
+        }
+      } catch (ErrorCodeException e) {
+        if (e.errorCode() != ErrorCode.ENOSPC || blocks == 0) {
+          throw e;
+        }
+        full = e;
+        length = lengthFor(blocks, at, length);
+      }
+      writes.append(
+          end, src, length, part.mayContinue() && full == null, spare, blocks, failuresSeen);
+      blocks = 0;
+      if (full != null) {
+        throw full;
+      }
+    } finally {
+      store.buffer().release(spare);
+      if (blocks > 0) {
+        writes.pool().unearmark(blocks);
+      }
+    }
+  }
+
+  @Override
+  public void setAppending(boolean isAppending) {
+    writes.unfinished.setAppending(isAppending);
+  }
+
+  @Override
+  public void onWritesReturned() {
+    writes.endOpenPart();
+  }
+
+  @Override
+  public Attributes withAllAppends(AttributeSource source) throws ErrorCodeException {
+    Attributes first = withUncommitted(source);
+    if (lastAppend == null || !store.sharedFiles().contains(inode)) {
+      return first;
+    }
+    writes.awaitCommit();
+    Attributes second = withUncommitted(this::lastKnown);
+    return second.dataVersion() >= first.dataVersion() && second.length() > first.length()
+        ? second
+        : first;
+  }
+
+  @Override
+  public boolean hasAppendedPastEnd(long kernelLength) throws ErrorCodeException {
+    if (lastAppend == null) {
+      return false;
+    }
+    long length = lastKnown().length();
+    return isDirty()
+        ? writes.appendsFrom() > length && writes.hasMisplacedAppends(length)
+        : kernelLength > length;
+  }
+
+  @CanIgnoreReturnValue
+  @Override
+  public boolean commitAppends(long end) throws IOException {
+    AppendPart last = lastAppend;
+    if (last == null || end <= writes.appendsFrom()) {
+      return false;
+    }
+    boolean needsCommit =
+        !last.isShown()
+            || store.sharedFiles().contains(inode)
+            || writes.hasMisplacedAppends(lastKnown().length());
+    if (needsCommit) {
+      flush();
+    }
+    return needsCommit;
   }
 
   /**
@@ -233,6 +350,7 @@ final class VolumeFile implements FileIo {
 
   @Override
   public void flush() throws IOException {
+    writes.awaitOpenPart();
     writer.flush();
   }
 
@@ -253,6 +371,7 @@ final class VolumeFile implements FileIo {
     if (!set.hasLength() && !(isDirty() && (isOfTimes || writes.hasAttributes()))) {
       return action.get();
     }
+    onWritesReturned(); // the kernel runs no write during this call
     writer.lockInSession();
     try {
       flush();
@@ -260,6 +379,7 @@ final class VolumeFile implements FileIo {
         return action.get();
       }
       Attributes after = setLength(set, action);
+      committed.onOwnChange(after);
       changed();
       return after;
     } finally {
@@ -293,6 +413,7 @@ final class VolumeFile implements FileIo {
 
   @Override
   public Optional<Attributes> punchHole(long offset, long length) throws IOException {
+    onWritesReturned(); // the kernel runs no write during this call
     writer.lockInSession();
     try {
       flush();
@@ -321,6 +442,7 @@ final class VolumeFile implements FileIo {
         }
         try {
           Attributes after = store.meta().punchHole(inode, first, behind - first, base);
+          committed.onOwnChange(after);
           changed();
           return Optional.of(after);
         } catch (ErrorCodeException e) {

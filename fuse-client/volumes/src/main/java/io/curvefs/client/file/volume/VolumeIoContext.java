@@ -2,6 +2,7 @@ package io.curvefs.client.file.volume;
 
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileDataListener;
+import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.time.Scheduler;
@@ -24,10 +25,12 @@ record VolumeIoContext(
     VolumeDevices devices,
     WriteIntents intents,
     OverwriteAnnouncer announcer,
+    SharedFiles sharedFiles,
     PoolLookup pools,
     BlockMapTtl freshness,
     DirtyMemoryLimiter buffer,
     FileDataListener listener,
+    MountState state,
     Scheduler scheduler,
     WallClock clock,
     Executor background,

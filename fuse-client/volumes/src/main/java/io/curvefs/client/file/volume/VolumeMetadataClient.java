@@ -86,10 +86,10 @@ interface VolumeMetadataClient {
       throws ErrorCodeException;
 
   /**
-   * Reserves one block like {@link #reserve}, on a best-effort basis: does not wait for new
-   * volumes.
+   * Reserves at least one block like {@link #reserve}, on a best-effort basis: does not wait for
+   * new volumes.
    */
-  BlockGrant reserveSpare(InodeId inode, String poolSet, long afterAddress)
+  BlockGrant reserveSpare(InodeId inode, String poolSet, int blocks, long afterAddress)
       throws ErrorCodeException;
 
   /**

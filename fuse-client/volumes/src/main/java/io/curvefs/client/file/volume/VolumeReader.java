@@ -71,14 +71,21 @@ final class VolumeReader {
     for (long offset : pages.offsets()) {
       List<CopiedRange> written = new ArrayList<>();
       pages.copy(offset, DirtyPages.PAGE_BYTES, written);
-      for (CopiedRange range : written) {
-        ByteBuffer found = ByteBuffer.allocate(range.bytes().length);
-        BlockMapCache.FileVersion of =
-            readCommitted(range.offset(), found.capacity(), new BufferTarget(found));
-        if (of.length() < range.offset() + found.capacity()
-            || !found.equals(ByteBuffer.wrap(range.bytes()))) {
-          return false;
-        }
+      if (!matchesCommitted(written)) {
+        return false;
+      }
+    }
+    return true;
+  }
+
+  boolean matchesCommitted(List<CopiedRange> written) throws IOException {
+    for (CopiedRange range : written) {
+      ByteBuffer found = ByteBuffer.allocate(range.bytes().length);
+      BlockMapCache.FileVersion of =
+          readCommitted(range.offset(), found.capacity(), new BufferTarget(found));
+      if (of.length() < range.offset() + found.capacity()
+          || !found.equals(ByteBuffer.wrap(range.bytes()))) {
+        return false;
       }
     }
     return true;

@@ -7,8 +7,8 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.runtime.time.SchedulerLock;
 import java.io.IOException;
-import java.time.Duration;
-import org.jspecify.annotations.Nullable;
+import java.util.NavigableSet;
+import java.util.TreeSet;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -18,11 +18,6 @@ import org.slf4j.LoggerFactory;
  */
 final class VolumeWriter {
   private static final Logger log = LoggerFactory.getLogger(VolumeWriter.class);
-
-  /**
-   * Maximum age of the cached length when appending, because another mount may have appended too.
-   */
-  private static final Duration APPEND_LENGTH_MAX_AGE = Duration.ofSeconds(1);
 
   /** Maximum number of sessions or volumes that one flush may lose before it fails. */
   private static final int ATTEMPTS_MAX = 4;
@@ -39,6 +34,12 @@ final class VolumeWriter {
    * back-to-back write-outs.
    */
   private final SchedulerLock orderingLock;
+
+  /**
+   * The ends of the commits that got no response and may still be applied, since the last one that
+   * did. Guarded by {@link #orderingLock}.
+   */
+  private final NavigableSet<Long> unansweredEnds = new TreeSet<>();
 
   VolumeWriter(VolumeIoContext store, InodeId inode, BlockMapCache committed, VolumeReader reader) {
     this.store = store;
@@ -118,8 +119,10 @@ final class VolumeWriter {
   void flush() throws IOException {
     runWithRetry(
         () -> {
-          writeBuffered(true);
-          commitWritten();
+          ConflictBackoff backoff = new ConflictBackoff(inode, store.scheduler());
+          do {
+            writeBuffered(true);
+          } while (!commitWritten(backoff));
         });
   }
 
@@ -145,7 +148,8 @@ final class VolumeWriter {
         boolean expired =
             e instanceof ErrorCodeException refused
                 && refused.errorCode() == ErrorCode.SESSION_EXPIRED;
-        boolean canMove = commit.takeLeftFailedVolume() && !(e instanceof ErrorCodeException);
+        boolean canMove =
+            commit.blocks().takeLeftFailedVolume() && !(e instanceof ErrorCodeException);
         if (!(expired || canMove) || attempts == ATTEMPTS_MAX) {
           writes.backOff();
           throw e;
@@ -164,7 +168,7 @@ final class VolumeWriter {
   private void recover() throws IOException {
     BlockMapCache.FileVersion base = writes.inDoubtBase();
     if (base == null) {
-      SessionId owner = commit.session();
+      SessionId owner = commit.blocks().session();
       if (owner != null && store.meta().hasEnded(owner)) {
         writes.releaseBlocks();
         writes.redirty();
@@ -173,8 +177,10 @@ final class VolumeWriter {
     }
     committed.invalidate();
     if (committed.version().equals(base)) {
+      unansweredEnds.add(writes.sentEnd());
       writes.redirty(); // based on the same version, only one of the two commits can be applied
     } else if (reader.matchesCommitted(writes.sent())) {
+      writes.fixAppendsBefore(writes.sentEnd());
       writes.releaseSent(); // the next commit carries only times and attributes
     } else {
       ErrorCodeException unknown =
@@ -186,16 +192,46 @@ final class VolumeWriter {
     }
   }
 
+  /** Moves the appends to the end of the file, unless a late commit has added them after all. */
+  private void placeAppends(long length) throws IOException {
+    if (writes.hasMisplacedAppends(length)) {
+      for (long end : unansweredEnds.descendingSet()) {
+        if (areAppendsCommitted(end)) {
+          writes.fixAppendsBefore(end);
+          break;
+        }
+      }
+      unansweredEnds.clear();
+    }
+    if (writes.hasMisplacedAppends(length)) {
+      writes.moveAppends(length);
+    }
+  }
+
+  private boolean areAppendsCommitted(long end) throws IOException {
+    for (long at = writes.appendsFrom(); at < end; at += DirtyPages.PAGE_BYTES) {
+      int length = (int) Math.min(DirtyPages.PAGE_BYTES, end - at);
+      if (!reader.matchesCommitted(writes.copy(at, length))) {
+        return false;
+      }
+    }
+    return true;
+  }
+
   private void writeBuffered(boolean all) throws IOException {
-    if (!writes.hasBuffered()) {
+    if (!writes.isDirty()) {
       return;
     }
     committed.invalidateIfOutdated();
-    ReservedBlockPool from = writes.pool();
     BlockMapCache.FileVersion before = committed.version();
-    if (writes.appendsToLastBlock(before.length())) {
-      before = committed.versionWithin(APPEND_LENGTH_MAX_AGE);
+    if (committed.takeChangedByOthers()) {
+      store.sharedFiles().add(inode);
     }
+    placeAppends(before.length());
+    if (!writes.hasBuffered()) {
+      return;
+    }
+    ReservedBlockPool from = writes.pool();
     UncommittedVolumeWrites.WriteOut batch = writes.beginWriteOut(all);
     int count = batch.pages().count();
     store.buffer().sending(count);
@@ -213,31 +249,44 @@ final class VolumeWriter {
       failure = e;
       throw e;
     } finally {
-      commit.recordWriteOut(out, before);
+      commit.recordWriteOut(out, from, before);
       writes.endWriteOut(batch, out, written, failure);
       store.buffer().sendCompleted(count);
     }
   }
 
-  private void commitWritten() throws IOException {
+  /** Returns false if the appends must first move to a new end of the file. */
+  private boolean commitWritten(ConflictBackoff backoff) throws IOException {
     if (!writes.hasDataToCommit()) {
-      return;
+      return true;
     }
     store.meta().awaitSession();
     commit.requireNotCancelled();
     writes.requireNotOvertaken(); // again, because the device may have taken long
     CommitInput written = writes.beginCommit();
-    VolumeBlockCommitter.@Nullable CommitResult done = null;
+    boolean isSettled = false;
     IOException failure = null;
     try {
-      done = commit.run(written, writes.pool());
-      writes.onCommitted(written, done);
+      VolumeBlockCommitter.CommitResult done =
+          commit.run(written, writes.pool(), () -> onConflict(backoff));
+      if (done != null) {
+        writes.onCommitted(written, done);
+        unansweredEnds.clear();
+      }
+      isSettled = true;
+      return done != null;
     } catch (IOException e) {
       failure = e;
       throw e;
     } finally {
-      writes.endCommit(done != null, failure);
+      writes.endCommit(isSettled, failure);
     }
+  }
+
+  private void onConflict(ConflictBackoff backoff) throws ErrorCodeException {
+    store.sharedFiles().add(inode);
+    backoff.onConflict();
+    writes.requireMayOverwrite();
   }
 
   /**

@@ -1,9 +1,12 @@
 package io.curvefs.client.file.volume;
 
+import io.curvefs.client.meta.session.BlockReservationClient.StoredIntent;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.EndWriteIntents;
+import io.curvefs.proto.IntentBasis;
 import io.curvefs.proto.WriteIntent;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The metaservers' table of write intents. Thread-safe. Every call has a timeout and can be
@@ -11,8 +14,13 @@ import io.curvefs.proto.WriteIntent;
  */
 interface WriteIntentStore {
 
-  /** Stores an intent, and returns the session that sent it. */
-  SessionId put(int group, WriteIntent intent) throws ErrorCodeException;
+  /**
+   * Stores an intent.
+   *
+   * @param basis null unless the blocks belong to a file
+   */
+  StoredIntent put(int group, WriteIntent intent, @Nullable IntentBasis basis)
+      throws ErrorCodeException;
 
   void end(int group, EndWriteIntents end) throws ErrorCodeException;
 

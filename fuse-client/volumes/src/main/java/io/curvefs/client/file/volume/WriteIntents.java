@@ -2,13 +2,15 @@ package io.curvefs.client.file.volume;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.file.volume.GroupIntents.Intent;
+import io.curvefs.client.meta.session.BlockReservationClient.StoredIntent;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.StateRecord;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.id.SessionId;
+import io.curvefs.id.InodeId;
 import io.curvefs.proto.EndWriteIntents;
+import io.curvefs.proto.IntentBasis;
 import io.curvefs.proto.Reserve;
 import io.curvefs.proto.WriteIntent;
 import io.curvefs.space.BlockRange;
@@ -28,6 +30,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -131,26 +134,56 @@ final class WriteIntents {
     try (Permit permit = new Permit(group)) {
       Intent intent = permit.create();
       VolumeMetadataClient.BlockGrant grant = sender.send(reserve.setIntent(intent.message));
-      of(group).stored(intent, grant.session(), grant.ranges());
+      of(group).stored(intent, new StoredIntent(grant.session(), false), grant.ranges());
       return grant;
     }
   }
 
+  /** Must precede the return of reserved blocks, because their next owner is their sole writer. */
+  void beforeReturn(int group, List<BlockRange> ranges) {
+    GroupIntents known = groups.get(group);
+    if (known != null) {
+      known.forget(ranges);
+    }
+  }
+
   /**
-   * Makes sure that a range has an intent. The caller must check only afterwards that the blocks
-   * are its own.
+   * Makes sure that reserved blocks have an intent. The caller must check only afterwards that the
+   * blocks are its own.
    *
    * @param nearby blocks that are likely to be written next, to declare in the same request
    */
   Permit permit(int group, BlockRange range, Supplier<List<BlockRange>> nearby)
+      throws ErrorCodeException {
+    return permit(group, range, nearby, null);
+  }
+
+  /** Like {@link #permit}, for blocks that were found in a version of a file. */
+  Permit permitOverwrite(
+      int group,
+      BlockRange range,
+      Supplier<List<BlockRange>> nearby,
+      InodeId inode,
+      BlockMapCache.FileVersion version)
+      throws ErrorCodeException {
+    IntentBasis basis =
+        IntentBasis.newBuilder()
+            .setInode(inode.value())
+            .setDataVersion(version.dataVersion())
+            .build();
+    return permit(group, range, nearby, basis);
+  }
+
+  private Permit permit(
+      int group, BlockRange range, Supplier<List<BlockRange>> nearby, @Nullable IntentBasis basis)
       throws ErrorCodeException {
     Permit permit = new Permit(group);
     permit.intents = of(group).acquire(range, store::isCurrent);
     if (permit.intents.isEmpty()) {
       List<BlockRange> ranges = new ArrayList<>(nearby.get());
       ranges.add(range);
-      SessionId session = permit.declare(ranges);
-      of(group).stored(permit.intents.get(0), session, ranges);
+      StoredIntent reply = permit.declare(ranges, basis);
+      of(group).stored(permit.intents.get(0), reply, ranges);
     }
     return permit;
   }
@@ -161,16 +194,17 @@ final class WriteIntents {
    */
   Permit permitOnce(int group, List<BlockRange> ranges) throws ErrorCodeException {
     Permit permit = new Permit(group);
-    permit.declare(ranges);
+    permit.declare(ranges, null);
     return permit;
   }
 
-  private SessionId put(int group, Intent intent, List<BlockRange> ranges)
+  private StoredIntent put(
+      int group, Intent intent, List<BlockRange> ranges, @Nullable IntentBasis basis)
       throws ErrorCodeException {
     WriteIntent.Builder message = intent.message.toBuilder();
     ranges.forEach(
         range -> message.addRangesBuilder().setAddress(range.address()).setCount(range.count()));
-    return store.put(group, message.build());
+    return store.put(group, message.build(), basis);
   }
 
   @FunctionalInterface
@@ -202,13 +236,19 @@ final class WriteIntents {
     }
 
     @CanIgnoreReturnValue
-    private SessionId declare(List<BlockRange> ranges) throws ErrorCodeException {
+    private StoredIntent declare(List<BlockRange> ranges, @Nullable IntentBasis basis)
+        throws ErrorCodeException {
       try {
-        return put(group, create(), ranges);
+        return put(group, create(), ranges, basis);
       } catch (ErrorCodeException e) {
         close();
         throw e;
       }
+    }
+
+    /** Whether no other process is the sole writer of these blocks while this permit is open. */
+    boolean isOfSoleWriter() {
+      return intents.stream().noneMatch(of(group)::isShared);
     }
 
     /** See {@link VolumeDevices#write}. */
@@ -322,7 +362,7 @@ final class WriteIntents {
     } else if (!write.hasOwnIntent) {
       Intent own = group.create(true);
       try {
-        var unused = put(write.group, own, List.of(write.range));
+        var unused = put(write.group, own, List.of(write.range), null);
       } catch (ErrorCodeException e) {
         group.release(own);
         throw e;

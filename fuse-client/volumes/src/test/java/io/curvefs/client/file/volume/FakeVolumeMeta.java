@@ -85,6 +85,11 @@ class FakeVolumeMeta implements VolumeMetadataClient {
   /** Whether what is committed is, and nobody hears of it. */
   volatile boolean losesAnswers;
 
+  /** Whether a commit times out, and waits for {@link #applyDelayedCommit}. */
+  volatile boolean delaysCommits;
+
+  private volatile CommitBlocks.Builder delayed;
+
   /** Runs before a hole is made, or anything committed. */
   volatile Runnable beforeChange = () -> {};
 
@@ -258,9 +263,9 @@ class FakeVolumeMeta implements VolumeMetadataClient {
   }
 
   @Override
-  public BlockGrant reserveSpare(InodeId inode, String poolSet, long behind)
+  public BlockGrant reserveSpare(InodeId inode, String poolSet, int wanted, long behind)
       throws ErrorCodeException {
-    return reserve(inode, poolSet, 1, 1, behind, 0);
+    return reserve(inode, poolSet, wanted, 1, behind, 0);
   }
 
   @Override
@@ -301,11 +306,19 @@ class FakeVolumeMeta implements VolumeMetadataClient {
       beforeMoved.run();
     }
     beforeChange.run();
+    if (delaysCommits) {
+      delayed = commit;
+      throw new ErrorCodeException(ErrorCode.TIMED_OUT);
+    }
     Attributes after = committed(commit, owner);
     if (losesAnswers) {
       throw new ErrorCodeException(ErrorCode.TIMED_OUT);
     }
     return after;
+  }
+
+  void applyDelayedCommit() throws ErrorCodeException {
+    var unused = committed(delayed, null);
   }
 
   private synchronized Attributes committed(CommitBlocks.Builder commit, @Nullable SessionId owner)

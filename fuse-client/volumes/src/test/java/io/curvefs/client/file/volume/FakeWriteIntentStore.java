@@ -1,20 +1,25 @@
 package io.curvefs.client.file.volume;
 
+import io.curvefs.client.meta.session.BlockReservationClient.StoredIntent;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.EndWriteIntents;
+import io.curvefs.proto.IntentBasis;
 import io.curvefs.proto.WriteIntent;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.BlockRangeMap;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
 
 /** The write intents of one Raft group, in memory. */
 final class FakeWriteIntentStore implements WriteIntentStore {
   private final List<WriteIntent> stored = new ArrayList<>();
   volatile SessionId session = new SessionId(1);
+  volatile Predicate<IntentBasis> isOutdated = basis -> false;
   volatile boolean isReachable = true;
   final AtomicInteger requests = new AtomicInteger();
 
@@ -26,12 +31,23 @@ final class FakeWriteIntentStore implements WriteIntentStore {
   }
 
   @Override
-  public synchronized SessionId put(int group, WriteIntent intent) throws ErrorCodeException {
+  public synchronized StoredIntent put(int group, WriteIntent intent, IntentBasis basis)
+      throws ErrorCodeException {
     request();
     stored.removeIf(
         one -> one.getWriter() == intent.getWriter() && one.getSlot() == intent.getSlot());
     stored.add(intent);
-    return session;
+    boolean overlaps =
+        stored.stream()
+            .filter(other -> other.getWriter() != intent.getWriter())
+            .flatMap(FakeWriteIntentStore::ranges)
+            .anyMatch(range -> ranges(intent).anyMatch(range::overlaps));
+    return new StoredIntent(session, overlaps || (basis != null && isOutdated.test(basis)));
+  }
+
+  private static Stream<BlockRange> ranges(WriteIntent intent) {
+    return intent.getRangesList().stream()
+        .map(range -> new BlockRange(range.getAddress(), range.getCount()));
   }
 
   @Override

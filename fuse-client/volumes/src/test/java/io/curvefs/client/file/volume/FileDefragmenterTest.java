@@ -6,8 +6,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.client.file.volume.FileDefragmenter.ChunkMoveResult;
-import io.curvefs.error.ErrorCode;
-import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.flow.ByteRateLimiter;
 import io.curvefs.runtime.time.Scheduler;
@@ -195,15 +193,14 @@ class FileDefragmenterTest {
   }
 
   @Test
-  void who_has_overwritten_blocks_that_were_moved_away_is_told() throws Exception {
+  void an_overwrite_of_blocks_that_were_moved_away_is_repeated() throws Exception {
     fragment(3, 8192);
     on.write(0, filled(4096, 8));
     on.file.flush(); // the next overwrite sends no announcement, which would refresh the mapping
     on.write(0, filled(4096, 9)); // in memory; knows the old blocks
     assertThat(move()).isEqualTo(ChunkMoveResult.DONE);
-    assertThatThrownBy(on.file::flush)
-        .isInstanceOfSatisfying(
-            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EIO));
+    on.file.flush();
+    on.assertHolds(filled(4096, 9));
   }
 
   @Test

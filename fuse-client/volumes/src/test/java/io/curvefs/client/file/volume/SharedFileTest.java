@@ -151,7 +151,7 @@ class SharedFileTest {
   @Test
   @Tag("extended")
   void what_is_appended_stays_when_another_mount_writes_far_behind_it() throws IOException {
-    VolumeFile other = on.open();
+    VolumeFile other = on.openElsewhere();
     byte[] expected = Arrays.copyOf(append(), (64 << 20) + 10);
     writeFarBehind(other, expected);
     assertThat(on.read(on.file, 0, 4096)).isEqualTo(Arrays.copyOf(expected, 4096));
@@ -182,7 +182,7 @@ class SharedFileTest {
   @Test
   void what_is_appended_stays_when_another_mount_overwrites_the_block_that_it_begins_in()
       throws IOException {
-    VolumeFile other = on.open();
+    VolumeFile other = on.openElsewhere();
     byte[] expected = append();
     other.write(0, ByteBuffer.wrap(filled(50, 3)));
     other.flush();
@@ -196,7 +196,7 @@ class SharedFileTest {
   void what_another_mount_appends_and_cuts_off_stays_cut_off() throws IOException {
     on.write(0, filled(100, 1));
     on.file.flush();
-    VolumeFile other = on.open();
+    VolumeFile other = on.openElsewhere();
     on.write(0, filled(50, 2));
     on.write(1 << 20, filled(8 << 20, 2)); // is sent without a flush
     on.await(() -> !on.file.writes.uncommitted().isEmpty());
@@ -214,7 +214,7 @@ class SharedFileTest {
   @Tag("extended")
   void what_is_appended_and_committed_stays_when_another_mount_was_about_to_lengthen_the_file()
       throws IOException {
-    VolumeFile other = on.open();
+    VolumeFile other = on.openElsewhere();
     byte[] expected = Arrays.copyOf(append(), (64 << 20) + 10);
     AtomicBoolean first = new AtomicBoolean(true);
     on.meta.beforeChange =
@@ -232,7 +232,7 @@ class SharedFileTest {
 
   @Test
   void what_is_appended_stays_when_another_mount_lengthens_the_file() throws IOException {
-    VolumeFile other = on.open();
+    VolumeFile other = on.openElsewhere();
     byte[] expected = Arrays.copyOf(append(), 16 << 20);
     SetAttributes.Builder set = SetAttributes.newBuilder().setLength(16 << 20);
     other.setAttributes(
@@ -279,7 +279,7 @@ class SharedFileTest {
       throws IOException {
     on.write(0, filled(6_000, 1));
     on.file.flush();
-    VolumeFile other = on.open();
+    VolumeFile other = on.openElsewhere();
     AtomicBoolean appended = new AtomicBoolean();
     on.meta.beforeChange =
         () -> {
@@ -304,7 +304,7 @@ class SharedFileTest {
 
   @Test
   void two_mounts_that_write_to_one_new_block_keep_each_others_bytes() throws IOException {
-    VolumeFile other = on.open();
+    VolumeFile other = on.openElsewhere();
     on.write(1_000, filled(1_000, 1));
     append(other, 0, filled(1_000, 2));
     on.write(3_000, filled(100, 1));
@@ -324,7 +324,7 @@ class SharedFileTest {
   void who_writes_behind_what_another_mount_has_appended_keeps_it() throws IOException {
     on.write(0, filled(100, 1));
     on.file.flush();
-    VolumeFile other = on.open();
+    VolumeFile other = on.openElsewhere();
     append(other, 100, filled(100, 2));
     on.advance(Duration.ofSeconds(2));
     on.write(200, filled(100, 3));
@@ -377,11 +377,14 @@ class SharedFileTest {
         .run(
             new VolumeBlockCommitter.CommitInput(
                 runs,
+                new DirtyPages(),
+                UncommittedVolumeWrites.NO_APPENDS,
                 end,
                 Timestamp.getDefaultInstance(),
                 Timestamp.getDefaultInstance(),
                 AttributesToCommit.NONE),
-            on.pool);
+            on.pool,
+            () -> {});
     assertThat(lengths).containsExactly(0L, runs.get(blocks - 2).end() * 4096);
     assertThat(on.meta.attributes(INODE).length()).isEqualTo(end);
   }

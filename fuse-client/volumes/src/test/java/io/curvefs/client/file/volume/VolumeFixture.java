@@ -63,6 +63,7 @@ final class VolumeFixture implements AutoCloseable {
   /** For the files that are opened from now on. */
   VolumeCache cache;
 
+  private final AtomicLong writers = new AtomicLong(100);
   private final ReadPatternTracker stream = new ReadPatternTracker(32 << 20);
 
   VolumeFixture() {
@@ -86,7 +87,10 @@ final class VolumeFixture implements AutoCloseable {
             Scheduler.SYSTEM,
             nanos::get);
     readAhead = new VolumeReadAheadCache(pages, transfers, Scheduler.SYSTEM, nanos::get);
-    store = store(inode -> pool);
+    store = store(inode -> pool, intents);
+    intentStore.isOutdated =
+        basis ->
+            meta.attributes(new InodeId(basis.getInode())).dataVersion() != basis.getDataVersion();
     meta.create(INODE);
     file = open();
   }
@@ -109,16 +113,18 @@ final class VolumeFixture implements AutoCloseable {
         nanos::get);
   }
 
-  private VolumeIoContext store(VolumeIoContext.PoolLookup pools) {
+  private VolumeIoContext store(VolumeIoContext.PoolLookup pools, WriteIntents intents) {
     return new VolumeIoContext(
         meta,
         devices,
         intents,
         new OverwriteAnnouncer(meta, nanos::get),
+        new SharedFiles(nanos::get),
         pools,
         freshness,
         new DirtyMemoryLimiter(pages, 48 << 20, Duration.ofSeconds(200)),
         new Deaf(),
+        state,
         Scheduler.SYSTEM,
         Scheduler.SYSTEM,
         background,
@@ -142,7 +148,12 @@ final class VolumeFixture implements AutoCloseable {
 
   /** The same, with pools of its own. */
   VolumeFile open(VolumeIoContext.PoolLookup pools) {
-    return open(store(pools));
+    return open(store(pools, intents));
+  }
+
+  /** The file as a mount with write intents of its own would open it. */
+  VolumeFile openElsewhere() {
+    return open(store(inode -> pool, intents(MountState.inMemory(), writers.incrementAndGet())));
   }
 
   private VolumeFile open(VolumeIoContext in) {

@@ -74,7 +74,7 @@ class WriteIntentsTest {
   void an_unmount_ends_an_intent_whose_request_arrived_after_its_end() throws IOException {
     WriteIntent.Builder late = WriteIntent.newBuilder().setWriter(1).setSerial(1);
     late.addRangesBuilder().setAddress(1L << 48).setCount(1);
-    on.intentStore.put(on.meta.groupOf(VolumeFixture.INODE), late.build());
+    on.intentStore.put(on.meta.groupOf(VolumeFixture.INODE), late.build(), null);
 
     assertThat(on.intents.stop()).isTrue();
     on.intents.maintain();
