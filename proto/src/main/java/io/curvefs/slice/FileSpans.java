@@ -13,7 +13,7 @@ import java.util.List;
 public final class FileSpans {
   public static final FileSpan ALL = of(0, Long.MAX_VALUE);
 
-  private static final int SPANS_MAX = 256;
+  public static final int SPANS_MAX = 256;
 
   private List<FileSpan> spans = new ArrayList<>();
 

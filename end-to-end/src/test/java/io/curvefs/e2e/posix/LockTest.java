@@ -481,23 +481,43 @@ class LockTest {
     List<Mount> sleeping = List.of(there, journaled);
     List<Python> sleepers = new ArrayList<>();
     List<Python> heirs = new ArrayList<>();
+    List<Python> walSleepers = new ArrayList<>();
+    List<Python> walHeirs = new ArrayList<>();
     for (int i = 0; i < sleeping.size(); i++) {
       sleepers.add(program(sleeping.get(i), "slept" + i));
       heirs.add(program(here, "slept" + i));
       sleepers.get(i).run("write(f, b'first'); fsync(f); flock(f, LOCK_EX)");
       sleepers.get(i).run("kept = opened(name + '.kept'); flock(kept, LOCK_EX)");
       sleepers.get(i).run("scratch = opened(name + '.tmp'); os.unlink(name + '.tmp')");
+      sleepers.get(i).run("state, ranks = opened(name + '.state'), opened(name + '.ranks')");
+      sleepers.get(i).run("write(ranks, b'--------'); fsync(ranks)");
+      walSleepers.add(program(sleeping.get(i), "unflushed.db" + i));
+      walSleepers.get(i).run("create_wal(name); sql('create table later (n)')");
+      walSleepers.get(i).run("result = sql('pragma wal_checkpoint')");
+      walHeirs.add(program(here, "unflushed.db" + i));
     }
     program(dying, "dead.db").run("create_wal(name); sql('insert into t values (1)')");
     Python sleepingConnection = program(there, "slept.db");
     sleepingConnection.run("create_wal(name); sql('insert into t values (1)')");
     String pids = there.pid() + " " + journaled.pid();
     dying.kill();
-    sleepers.forEach(sleeper -> sleeper.run("write(f, b'stale')"));
+    walSleepers.forEach(sleeper -> sleeper.run("add_rows(20)"));
+    sleepers.forEach(
+        sleeper ->
+            sleeper.run("write(f, b'stale'); write(state, b'stale'); write(ranks, b'left')"));
+    String tenRows = "for n in range(10): sql('insert into later values (1)')";
     Shell.bash(here.root(), "kill -STOP " + pids);
     try {
       program(here, "dead").run("flock(f, LOCK_EX)");
       heirs.forEach(heir -> heir.run("flock(f, LOCK_EX); write(f, b'newer'); flock(f, LOCK_UN)"));
+      for (Python heir : heirs) {
+        heir.run("state = opened(name + '.state'); write(state, b'newer'); close(state)");
+        heir.run("ranks = opened(name + '.ranks'); write(ranks, b'next', 4); close(ranks)");
+      }
+      for (Python heir : walHeirs) {
+        heir.run("connect(name); sql('pragma busy_timeout=60000'); sql('pragma synchronous=full')");
+        heir.run(tenRows);
+      }
       for (String database : List.of("dead.db", "slept.db")) {
         Python heir = program(here, database);
         heir.run("connect(name); sql('pragma busy_timeout=60000'); add_rows(1)");
@@ -523,6 +543,19 @@ class LockTest {
       assertThat(sleeper.ask("pread(f, 99, 0)")).isEqualTo("b'newer'");
       sleeper.run("write(f, b' again', 5); flock(f, LOCK_UN)");
       assertThat(here.path("slept" + i)).hasContent("newer again");
+
+      // Other files keep the newer data, and the older data only where it replaces none.
+      assertThat(sleeper.ask("fsync(state)")).isIn("EIO", "ok"); // it may have been flushed in time
+      assertThat(here.path("slept" + i + ".state")).hasContent("newer");
+      sleeper.run("fsync(ranks)");
+      assertThat(here.path("slept" + i + ".ranks")).hasContent("leftnext");
+      walSleepers.get(i).close(); // writes back its WAL and its index
+      walHeirs.get(i).run(tenRows);
+      walHeirs.get(i).close();
+      Python reader = program(here, "unflushed.db" + i);
+      reader.run("connect(name); result = sql('pragma busy_timeout=60000')");
+      assertThat(reader.ask("sql('select count(*) from later')[0], rows()[1]"))
+          .isEqualTo("(20, 'ok')");
 
       // The lock that nobody took, and the file without a name, have survived.
       sleeper.run("write(kept, b'mine'); fsync(kept); write(scratch, b'mine'); fsync(scratch)");

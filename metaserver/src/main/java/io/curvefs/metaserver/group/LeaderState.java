@@ -9,6 +9,7 @@ import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.session.KernelNameDeadlines;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.session.RecallCounters;
+import io.curvefs.metaserver.session.RecentChanges;
 import io.curvefs.metaserver.session.RecentRefusals;
 import io.curvefs.metaserver.session.RemovedNameDeadlines;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
@@ -64,6 +65,7 @@ public final class LeaderState {
   private final InodeLeaseTable leases;
   private final MappedFileRecalls mappedFiles;
   private final ChangeNotices notices;
+  private final RecentChanges recentChanges = new RecentChanges();
   private final UploadWaiters uploadWaiters = new UploadWaiters();
   private final UploadRequests uploadRequests;
   private final InodeVersionReader versions;
@@ -225,6 +227,10 @@ public final class LeaderState {
 
   public ChangeNotices notices() {
     return notices;
+  }
+
+  public RecentChanges recentChanges() {
+    return recentChanges;
   }
 
   public UploadWaiters uploadWaiters() {

@@ -1,13 +1,16 @@
 package io.curvefs.metaserver.service;
 
+import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.session.NoticeBuilder;
+import io.curvefs.metaserver.session.RecentChanges.Verdict;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.proto.ChangeNotice;
+import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.KeepOpenReply;
 import io.curvefs.proto.MutateRequest;
@@ -15,26 +18,32 @@ import io.curvefs.proto.Outcome;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Target;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.slice.ContentChanges;
+import io.curvefs.slice.FileSpans;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
-/** Sends notices of changes to the sessions that have a file open, and lets writers wait. */
+/**
+ * Sends notices of changes to the sessions that have a file open, lets writers wait, and tells a
+ * mount that has lost its session whether it has missed a change.
+ */
 final class ChangeNoticeService {
   /** How long a writer's wait is held before it must be repeated. */
   private static final Duration HOLD_MAX = Duration.ofSeconds(1);
 
+  /** How long a comparison pauses for a change that is applied, but may not be recorded yet. */
+  private static final Duration RECORD_PAUSE = Duration.ofMillis(20);
+
   private ChangeNoticeService() {}
 
-  /** Returns the file whose content a request changes, if another session has it open. */
-  private static @Nullable FileKey sharedFile(LeaderState leadership, MutateRequest request) {
+  /** Returns the file whose content a request changes, if any. */
+  private static @Nullable FileKey changedFile(MutateRequest request) {
     long inode = ContentChanges.inodeOf(request);
-    if (inode <= 0) {
-      return null;
-    }
-    FileKey file = new FileKey(request.getTarget().getFileSystem(), new InodeId(inode));
-    return leadership.opens().isOpenByOthers(file, sessionOf(request.getTarget())) ? file : null;
+    return inode <= 0 ? null : new FileKey(request.getTarget().getFileSystem(), new InodeId(inode));
   }
 
   private static SessionId sessionOf(Target target) {
@@ -42,18 +51,17 @@ final class ChangeNoticeService {
   }
 
   /** Returns the argument for {@link #afterChange}. Call it just before the proposal. */
-  static @Nullable Inode beforeChange(
-      MetadataRaftGroup group, LeaderState leadership, MutateRequest request) {
-    FileKey file = sharedFile(leadership, request);
+  static @Nullable Inode beforeChange(MetadataRaftGroup group, MutateRequest request) {
+    FileKey file = changedFile(request);
     return file == null
         ? null
         : new NamespaceRows(group.rows(), file.fileSystem()).inode(file.inode());
   }
 
-  /** Notifies the watchers of an applied request, and returns {@code MutateReply.notice}. */
+  /** Records an applied request, notifies its watchers, and returns {@code MutateReply.notice}. */
   static long afterChange(
       LeaderState leadership, MutateRequest request, @Nullable Inode planned, Outcome outcome) {
-    FileKey file = sharedFile(leadership, request);
+    FileKey file = changedFile(request);
     Inode after = outcome.getInode();
     if (file == null || (planned != null && planned.getDataVersion() == after.getDataVersion())) {
       return 0;
@@ -62,11 +70,55 @@ final class ChangeNoticeService {
         outcome.hasPreviousDataVersion()
             ? outcome.getPreviousDataVersion()
             : after.getDataVersion() - 1;
+    SessionId writer = sessionOf(request.getTarget());
+    boolean isShared = leadership.opens().isOpenByOthers(file, writer);
+    if (planned != null && outcome.hasInode()) {
+      List<FileSpan> changed = NoticeBuilder.changedBytes(request, planned, after);
+      leadership
+          .recentChanges()
+          .add(file, writer.value(), previous, after.getDataVersion(), changed, isShared);
+    }
+    if (!isShared) {
+      return 0;
+    }
     ChangeNotice change =
         planned == null
             ? NoticeBuilder.of(request, Inode.getDefaultInstance(), false, after)
             : NoticeBuilder.of(request, planned, planned.getDataVersion() == previous, after);
-    return leadership.notices().onChanged(file, sessionOf(request.getTarget()), change);
+    return leadership.notices().onChanged(file, writer, change);
+  }
+
+  /** Serves {@code GetInodes.compared}, given the reply with the inode. */
+  static CompletableFuture<ReadReply> compare(
+      MetadataRaftGroup group, LeaderState leadership, ReadRequest request, ReadReply reply) {
+    if (request.getGetInodes().getCompared().getSpansCount() > FileSpans.SPANS_MAX) {
+      return RpcErrors.failedWith(ErrorCode.BAD_REQUEST, "too many ranges to compare");
+    }
+    return reply.getInodesCount() == 1
+        ? compare(group, leadership, request, reply, Deadline.in(group.scheduler(), HOLD_MAX))
+        : CompletableFuture.completedFuture(reply);
+  }
+
+  private static CompletableFuture<ReadReply> compare(
+      MetadataRaftGroup group,
+      LeaderState leadership,
+      ReadRequest request,
+      ReadReply reply,
+      Deadline patience) {
+    Inode now = reply.getInodes(0);
+    FileKey file = new FileKey(request.getTarget().getFileSystem(), new InodeId(now.getId()));
+    Verdict verdict =
+        leadership
+            .recentChanges()
+            .compare(file, request.getGetInodes().getCompared(), now.getDataVersion());
+    if (verdict != Verdict.UNKNOWN || patience.hasPassed()) {
+      return CompletableFuture.completedFuture(
+          reply.toBuilder().setUntouched(verdict == Verdict.UNTOUCHED).build());
+    }
+    return group
+        .scheduler()
+        .completeOnTimeout(new CompletableFuture<Boolean>(), false, RECORD_PAUSE)
+        .thenCompose(paused -> compare(group, leadership, request, reply, patience));
   }
 
   /** Adds a session's notices to the response to its poll. */

@@ -112,7 +112,11 @@ record NamespaceReadService(
         || request.hasGetHeldSpace()) {
       return space.handle(group, leadership, request);
     }
-    return group.readBarrier().thenCompose(passed -> start(group, leadership, request, deadline));
+    CompletableFuture<ReadReply> read =
+        group.readBarrier().thenCompose(passed -> start(group, leadership, request, deadline));
+    return request.getGetInodes().hasCompared()
+        ? read.thenCompose(reply -> ChangeNoticeService.compare(group, leadership, request, reply))
+        : read;
   }
 
   /** Performs a small read on this thread, and queues a large one. */

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.session;
 
 import io.curvefs.proto.ChangeNotice;
 import io.curvefs.proto.ChunkExtents;
+import io.curvefs.proto.CommitBlocks;
 import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.MutateRequestOrBuilder;
@@ -49,6 +50,27 @@ public final class NoticeBuilder {
       notice.setGrown(FileSpans.of(before.getLength(), newEnd));
     }
     return notice.addAllOverwritten(overwritten.toList()).build();
+  }
+
+  /**
+   * Returns all bytes that an applied request has written or cut off, also beyond the earlier end.
+   *
+   * @param before the file at some time before the request
+   */
+  public static List<FileSpan> changedBytes(
+      MutateRequestOrBuilder request, Inode before, Inode after) {
+    if (request.hasSetAttributes()) {
+      return List.of(FileSpans.of(after.getLength(), Long.MAX_VALUE));
+    }
+    if (request.getCommit().getAppend() || request.getMarkPending().getWrite().getAppended()) {
+      long end = lengthWithPending(after);
+      // A truncation in between has a record of its own, which covers the rest.
+      return List.of(FileSpans.of(Math.min(before.getLength(), end), end));
+    }
+    CommitBlocks blocks = request.getCommitBlocks();
+    return request.hasCommitBlocks() && blocks.getWrittenCount() == 0 && !blocks.getMoved()
+        ? List.of(FileSpans.of(0, blocks.getLength())) // a mount of 0.9 does not name its ranges
+        : writtenInPlace(request);
   }
 
   private static long lengthWithPending(Inode file) {

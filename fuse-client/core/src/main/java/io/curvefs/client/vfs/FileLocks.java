@@ -218,6 +218,14 @@ public final class FileLocks implements AutoCloseable {
     return locked.containsKey(inode);
   }
 
+  /** See {@link HostFileLocks#requireNoneLost}. */
+  void requireNoneLost(InodeId inode) throws ErrorCodeException {
+    HostFileLocks file = locked.get(inode);
+    if (file != null) {
+      file.requireNoneLost();
+    }
+  }
+
   /**
    * Whether the kernel must report each close of a read-only descriptor that is opened now. That is
    * decided at the open, so a file's first lock cannot change it.

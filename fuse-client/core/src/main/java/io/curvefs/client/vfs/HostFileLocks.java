@@ -19,11 +19,11 @@ import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Semaphore;
 import java.util.function.LongPredicate;
 import org.jspecify.annotations.Nullable;
@@ -53,9 +53,11 @@ final class HostFileLocks {
    */
   private volatile List<FileLock> held = List.of();
 
-  /** The claims of {@link #held}, oldest first; all but the last are lost. */
-  @GuardedBy("this")
-  private final List<HeldFileLocks> claims = new ArrayList<>();
+  /**
+   * The claims of {@link #held}, oldest first; all but the last are lost. Written under the
+   * monitor.
+   */
+  private final List<HeldFileLocks> claims = new CopyOnWriteArrayList<>();
 
   /** The handle through which each owner last took a lock. */
   private final Map<LockOwner, Long> handles = new ConcurrentHashMap<>();
@@ -151,6 +153,15 @@ final class HostFileLocks {
 
   List<FileLock> held() {
     return held;
+  }
+
+  /** Fails if a lock of any kind is lost and not yet released. Does not wait for the monitor. */
+  void requireNoneLost() throws ErrorCodeException {
+    for (HeldFileLocks claim : claims) {
+      if (!fences.holds(claim) && claims.contains(claim)) {
+        throw claim.lostError();
+      }
+    }
   }
 
   List<FileLock> heldBy(LockOwner owner) {

@@ -74,6 +74,8 @@ public final class WriteOperations {
       return;
     }
     FileHandle open = toWrite(handle, offset + src.remaining());
+    // The pages may be older than a lost session. SQLite maps its WAL index under a shared lock.
+    locks.requireNoneLost(open.data.inode());
     open.cached
         .mappedWrites()
         .serve(offset, isOnePage, () -> writeChanges(open, offset, src), () -> flushPages(open));

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.client.file.PageChanges;
+import io.curvefs.client.file.StrandedWrites;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -198,6 +199,12 @@ public final class BlockUploader implements BlockSink {
   private boolean commitUploaded() throws ErrorCodeException {
     awaitPredecessors();
     SessionId session = awaitSession();
+    try {
+      dropIfOvertaken(Long.MAX_VALUE);
+    } catch (ErrorCodeException e) {
+      planner.backOff();
+      throw e;
+    }
     CommitOrder.Turn<PendingCommit> turn = planner.beginCommit();
     if (turn == null) {
       return false;
@@ -205,7 +212,7 @@ public final class BlockUploader implements BlockSink {
     PendingCommit commit = turn.content();
     Attributes after;
     try {
-      after = sendCommit(commit);
+      after = sendCommit(commit, session);
     } catch (ErrorCodeException e) {
       return handleRefusal(turn, session, e);
     } catch (AppendCopier.CopyFailedException e) {
@@ -258,7 +265,7 @@ public final class BlockUploader implements BlockSink {
     }
   }
 
-  private Attributes sendCommit(PendingCommit commit)
+  private Attributes sendCommit(PendingCommit commit, @Nullable SessionId session)
       throws ErrorCodeException, AppendCopier.CopyFailedException {
     for (int attempt = 1; ; attempt++) {
       try {
@@ -269,7 +276,7 @@ public final class BlockUploader implements BlockSink {
                 commit.request(),
                 commit.attributes(),
                 store.tails().logs().isContinuedBy(commit.request()),
-                request -> planner.setCondition(request, commit, state.isLate()));
+                request -> planner.setCondition(request, commit, state.isLate(), session));
       } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.SPANS_CHUNKS) {
           throw e;
@@ -297,6 +304,10 @@ public final class BlockUploader implements BlockSink {
     // session, it may be the response to a retry whose first attempt was applied.
     if (condition != null && refused.errorCode() == ErrorCode.CHANGED && isCurrent(session)) {
       planner.commitOutdated(turn, condition);
+      return commitUploaded();
+    }
+    if (refused.errorCode() == ErrorCode.CHANGED && commit.request().hasIfVersion()) {
+      planner.commitOvertaken(turn);
       return commitUploaded();
     }
     if (refused.errorCode() == ErrorCode.CHANGED && commit.isWriteThrough() && state.isLate()) {
@@ -341,8 +352,29 @@ public final class BlockUploader implements BlockSink {
   }
 
   @Override
-  public boolean dropObsolete(Attributes file) {
-    return state.isLate() && !state.hasOpenRequest() && dropLate(file.dataVersion());
+  public boolean dropObsolete(Attributes file) throws ErrorCodeException {
+    return state.isLate()
+        ? !state.hasOpenRequest() && dropLate(file.dataVersion())
+        : dropIfOvertaken(file.dataVersion());
+  }
+
+  /**
+   * Drops {@link StrandedWrites} that would replace newer data, and returns whether it did.
+   *
+   * @param version no request is sent if they have been compared up to this data version
+   */
+  @CanIgnoreReturnValue
+  private boolean dropIfOvertaken(long version) throws ErrorCodeException {
+    StrandedWrites stranded = state.stranded();
+    boolean hasDropped =
+        stranded != null
+            && stranded.version() < version
+            && !state.hasOpenRequest()
+            && state.onCompared(stranded, stranded.versionIfUntouched(store.meta(), inode));
+    if (hasDropped) {
+      StrandedWrites.logDropped(inode, state.writers());
+    }
+    return hasDropped;
   }
 
   /**

@@ -3,12 +3,14 @@ package io.curvefs.client.file.object;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.file.DirtyDataRetryPolicy;
 import io.curvefs.client.file.PageChanges;
+import io.curvefs.client.file.StrandedWrites;
 import io.curvefs.client.file.object.CommitOrder.Request;
 import io.curvefs.client.file.object.CommitOrder.Turn;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.PendingWrite;
 import io.curvefs.slice.AppendPlacement;
@@ -33,6 +35,11 @@ final class CommitPlanner {
    */
   private static final Duration FLUSH_BATCH_DELAY = Duration.ofSeconds(2);
 
+  /**
+   * After this many, a comparison in the same session is enough, or a busy file would starve it.
+   */
+  private static final int LOST_RACES_MAX = 4;
+
   private final UncommittedFileWrites file;
   private final ObjectIoContext store;
   private final FileExtentCache chunks;
@@ -47,6 +54,10 @@ final class CommitPlanner {
 
   @GuardedBy("lock")
   private boolean commitQueued;
+
+  /** How often in a row a commit of stranded writes has found a newer data version. */
+  @GuardedBy("lock")
+  private int lostRaces;
 
   /**
    * The state of one caller's wait for the commit of all blocks up to sequence number {@code last}.
@@ -241,6 +252,7 @@ final class CommitPlanner {
       } else {
         turn.close();
       }
+      lostRaces = 0;
       boolean hasMoved = AppendPlacement.hasMoved(commit.request(), after.length());
 
       if (hasMoved) {
@@ -271,6 +283,14 @@ final class CommitPlanner {
   void commitOutdated(Turn<PendingCommit> turn, PageChanges.Origin condition) {
     synchronized (lock) {
       condition.markShared();
+      turn.close();
+    }
+  }
+
+  /** Records that a commit of stranded writes was rejected, so they must be compared again. */
+  void commitOvertaken(Turn<PendingCommit> turn) {
+    synchronized (lock) {
+      lostRaces++;
       turn.close();
     }
   }
@@ -355,10 +375,30 @@ final class CommitPlanner {
    *
    * <p>A commit of the marked blocks before late data is conditional too. It ends their mark, which
    * is the only record that a waiting successor has changed the file.
+   *
+   * <p>A commit of {@link StrandedWrites} requires the version at which they were last compared.
+   *
+   * @param comparedIn the session in which this commit was prepared
    */
-  void setCondition(CommitExtents.Builder request, PendingCommit commit, boolean isLate) {
+  void setCondition(
+      CommitExtents.Builder request,
+      PendingCommit commit,
+      boolean isLate,
+      @Nullable SessionId comparedIn) {
     synchronized (lock) {
       request.clearIfVersion();
+      commit.request().clearIfVersion();
+      StrandedWrites stranded =
+          isLate || request.getAppend() || request.getRepeated() ? null : file.stranded();
+      boolean isStarved =
+          lostRaces >= LOST_RACES_MAX
+              && comparedIn != null
+              && comparedIn.value() == store.meta().pendingWrites().session();
+      if (stranded != null && !isStarved) {
+        // A repetition has no other condition than its known version.
+        request.setIfVersion(stranded.version()).setKnownVersion(stranded.version());
+        commit.request().setIfVersion(stranded.version()).setKnownVersion(stranded.version());
+      }
       if (isLate
           && (file.hasUnacknowledged()
               || commit.blocks().stream().anyMatch(file::isUnacknowledged))) {

@@ -27,6 +27,9 @@ final class ConflictState {
    */
   private long ownVersion = -1;
 
+  /** Up to this data version, no other mount has changed the ranges of the stranded writes. */
+  private long untouchedVersion = -1;
+
   private boolean isContested;
 
   /** The number in the commit order of the last block that was abandoned. */
@@ -44,6 +47,15 @@ final class ConflictState {
 
   long ownVersion() {
     return ownVersion;
+  }
+
+  /** Returns the data version after which a change may be newer than data with this basis. */
+  long untouchedVersion(WriteBasis basis) {
+    return Math.max(basis.version(), Math.max(ownVersion, untouchedVersion));
+  }
+
+  void onUntouched(long version) {
+    untouchedVersion = version;
   }
 
   /**

@@ -12,6 +12,7 @@ import io.curvefs.proto.Extent;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.AppendPlacement;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.FileSpans;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -325,6 +326,18 @@ final class DirtyBlocks {
     windows.clear();
     endOpenPart();
     closeSlice();
+  }
+
+  /** Adds the ranges of the dirty data, unless it consists of appends. */
+  void addRangesTo(FileSpans spans) {
+    within(0, Long.MAX_VALUE, /* withAppends= */ false)
+        .forEach(
+            (start, window) ->
+                window
+                    .ranges()
+                    .forEach(
+                        range ->
+                            spans.add(FileSpans.of(start + range.from(), start + range.to()))));
   }
 
   /** Returns the file offset where the dirty data ends; 0 if there is none. */

@@ -10,18 +10,22 @@ import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileWriters;
 import io.curvefs.client.file.PageChanges;
+import io.curvefs.client.file.StrandedWrites;
 import io.curvefs.client.file.UnfinishedAppend;
 import io.curvefs.client.file.object.CommitOrder.Request;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SliceId;
+import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.slice.FileSpans;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Deque;
 import java.util.List;
+import java.util.OptionalLong;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -523,13 +527,54 @@ public final class UncommittedFileWrites {
 
   /** Returns whether the oldest uncommitted data was written before the mount's current session. */
   boolean hasLostSession() {
-    return oldestSession() != store.meta().pendingWrites().session();
+    return oldestBasis().session() != store.meta().pendingWrites().session();
   }
 
-  private int oldestSession() {
+  private WriteBasis oldestBasis() {
     synchronized (lock) {
       PendingBlock first = pending.first();
-      return (first != null ? first.basis() : conflicts.dirtyBasis()).session();
+      return first != null ? first.basis() : conflicts.dirtyBasis();
+    }
+  }
+
+  /**
+   * Returns the writes that a lost session has left, or null if there are none. Journaled blocks
+   * are not among them, because their commit carries their origin.
+   */
+  @Nullable StrandedWrites stranded() {
+    synchronized (lock) {
+      PendingBlock first = pending.first();
+      if (!hasLostSession() || !(first != null ? first.isWriteThrough() : isWriteThrough())) {
+        return null;
+      }
+      FileSpans spans = new FileSpans();
+      active.addRangesTo(spans);
+      for (PendingBlock block : pending.all()) {
+        if (!block.isAppend()) {
+          block.extents().forEach(extent -> spans.add(FileSpans.of(block.chunk(), extent)));
+        }
+      }
+      WriteBasis basis = oldestBasis();
+      List<FileSpan> written = spans.toList();
+      return written.isEmpty()
+          ? null
+          : new StrandedWrites(basis.session(), conflicts.untouchedVersion(basis), written);
+    }
+  }
+
+  /**
+   * Records the result of {@link StrandedWrites#versionIfUntouched}, and returns whether the data
+   * was dropped. A request in between may have been the change, so the result is then ignored.
+   */
+  boolean onCompared(StrandedWrites compared, OptionalLong untouchedVersion) {
+    synchronized (lock) {
+      untouchedVersion.ifPresent(conflicts::onUntouched);
+      StrandedWrites now = untouchedVersion.isPresent() || hasOpenRequest() ? null : stranded();
+      boolean drops = now != null && now.version() == compared.version();
+      if (drops) {
+        dropUndurable();
+      }
+      return drops;
     }
   }
 

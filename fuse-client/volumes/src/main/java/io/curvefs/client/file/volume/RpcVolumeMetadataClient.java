@@ -1,6 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.file.StrandedWrites;
 import io.curvefs.client.file.cached.VolumeFileVersion;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -25,6 +26,7 @@ import io.curvefs.space.VolumeNumber;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
@@ -79,6 +81,12 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   @Override
   public Attributes attributes(InodeId inode) throws ErrorCodeException {
     return namespace.freshAttributes(inode);
+  }
+
+  @Override
+  public OptionalLong versionIfUntouched(InodeId inode, StrandedWrites writes)
+      throws ErrorCodeException {
+    return writes.versionIfUntouched(meta, inode);
   }
 
   @Override

@@ -2,6 +2,7 @@ package io.curvefs.client.file.volume;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.page.BufferPage;
+import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.DirtyDataRetryPolicy;
 import io.curvefs.client.file.DirtyMemoryLimiter;
@@ -9,14 +10,17 @@ import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileWriters;
+import io.curvefs.client.file.StrandedWrites;
 import io.curvefs.client.file.UnfinishedAppend;
 import io.curvefs.client.file.volume.VolumeBlockCommitter.CommitInput;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.FileSpans;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -24,6 +28,7 @@ import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
 import java.util.Objects;
+import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -138,6 +143,13 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   /** The data version up to which no other mount has followed an uncommitted write. */
   private volatile long ownVersion;
 
+  /** The data version up to which no other mount has changed the ranges of stranded writes. */
+  private volatile long untouchedVersion;
+
+  /** The session of the first write since the buffer was last empty. */
+  @GuardedBy("this")
+  private int bufferedSession;
+
   /**
    * @param pending an empty map, which {@code commit} also reads
    * @param backgroundWriteOut the task of the {@link WriteOutScheduler}
@@ -237,12 +249,12 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   }
 
   /**
-   * Drops {@linkplain FileWriters late data} if another mount has changed the file, and then fails.
-   * The caller holds the ordering lock.
+   * Drops {@linkplain FileWriters late data} if another mount has changed the file, and {@link
+   * StrandedWrites} if it has changed their ranges, and then fails. The caller holds the ordering
+   * lock.
    */
   void requireNotOvertaken() throws ErrorCodeException {
     if (isOvertaken()) {
-      writers.logDropped(inode);
       dropIfDirty();
       throw FileIo.dataDropped(inode);
     }
@@ -255,15 +267,43 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   void requireMayOverwrite() throws ErrorCodeException {
     store.meta().requireLocks(inode);
     if (isOvertaken()) {
-      writers.logDropped(inode);
       throw FileIo.dataDropped(inode);
     }
   }
 
+  /** Returns whether the data must be dropped, and logs why. */
   private boolean isOvertaken() throws ErrorCodeException {
-    return isDirty()
-        && writers.areDead(firstSession != store.meta().latestSession())
-        && store.meta().attributes(inode).dataVersion() != ownVersion;
+    if (!isDirty()) {
+      return false;
+    }
+    boolean hasLostSession = firstSession != store.meta().latestSession();
+    if (writers.areDead(hasLostSession)) {
+      boolean isChanged = store.meta().attributes(inode).dataVersion() != ownVersion;
+      if (isChanged) {
+        writers.logDropped(inode);
+      }
+      return isChanged;
+    }
+    List<FileSpan> spans = hasLostSession ? rangesAtFixedOffsets() : List.of();
+    if (spans.isEmpty()) {
+      return false;
+    }
+    StrandedWrites stranded =
+        new StrandedWrites(firstSession, Math.max(ownVersion, untouchedVersion), spans);
+    OptionalLong now = store.meta().versionIfUntouched(inode, stranded);
+    now.ifPresentOrElse(
+        version -> untouchedVersion = version, () -> StrandedWrites.logDropped(inode, writers));
+    return now.isEmpty();
+  }
+
+  private synchronized List<FileSpan> rangesAtFixedOffsets() {
+    FileSpans spans = new FileSpans();
+    for (DirtyPages pages : List.of(sent, Objects.requireNonNullElse(sending, sent), buffered)) {
+      for (FileRange range : pages.rangesBefore(appendsFrom)) {
+        spans.add(FileSpans.of(range.offset(), Math.min(range.end(), appendsFrom)));
+      }
+    }
+    return spans.toList();
   }
 
   synchronized boolean hasEarmarkedBlocks() {
@@ -406,6 +446,9 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     }
     if (writtenEnd == 0) {
       scheduler.onFirstWrite();
+    }
+    if (buffered.isEmpty()) {
+      bufferedSession = store.meta().latestSession();
     }
     durability.onWritten();
     buffered.put(at, src, length, spare);
@@ -620,7 +663,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     committed.committed(after, done.added());
     attributes.committed(written.attributes());
     ownVersion = after.dataVersion();
-    firstSession = store.meta().latestSession();
+    firstSession = buffered.isEmpty() ? store.meta().latestSession() : bufferedSession;
     stamp++;
     pending.clear();
     releaseSent();

@@ -2,6 +2,7 @@ package io.curvefs.client.file.volume;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.file.AttributesToCommit;
+import io.curvefs.client.file.StrandedWrites;
 import io.curvefs.client.file.cached.VolumeFileVersion;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
@@ -14,6 +15,7 @@ import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.space.BlockRange;
 import java.util.List;
+import java.util.OptionalLong;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
@@ -29,6 +31,9 @@ interface VolumeMetadataClient {
 
   /** Fetches the current attributes with one request. */
   Attributes attributes(InodeId inode) throws ErrorCodeException;
+
+  /** See {@link StrandedWrites#versionIfUntouched}. */
+  OptionalLong versionIfUntouched(InodeId inode, StrandedWrites writes) throws ErrorCodeException;
 
   /**
    * Returns a data version that was the latest during this call. Under a lease that needs no

@@ -2,6 +2,7 @@ package io.curvefs.client.file.volume;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.file.StrandedWrites;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -24,6 +25,7 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CountDownLatch;
@@ -208,6 +210,13 @@ class FakeVolumeMeta implements VolumeMetadataClient {
   @Override
   public synchronized Attributes attributes(InodeId inode) {
     return Attributes.of(inodes.get(inode).build());
+  }
+
+  /** Like a leader that does not remember the ranges of earlier changes. */
+  @Override
+  public OptionalLong versionIfUntouched(InodeId inode, StrandedWrites writes) {
+    long now = attributes(inode).dataVersion();
+    return now <= writes.version() ? OptionalLong.of(now) : OptionalLong.empty();
   }
 
   @Override
