@@ -81,6 +81,28 @@ class LockTest {
       def create_wal(name):
           connect(name); sql('pragma journal_mode=wal'); sql('create table t (filling)')
       def rows(): return sql('select count(*), (select * from pragma_integrity_check) from t')
+      def meta_page(transaction):
+          return struct.pack('16xI20xI100xQ', 0xBEEFC0DE, 4096, transaction).ljust(4096, b'\\0')
+      def open_lmdb(): # the system calls of mdb_env_open
+          global users, data
+          users = opened(name + '-lock')
+          try: lock(users, W, 0, 1)
+          except BlockingIOError: lock(users, R, 0, 1, F_SETLKW)
+          data = opened(name + '.mdb')
+          if not pread(data, 152, 0): write(data, meta_page(0) * 2); fsync(data)
+          lock(users, R, 0, 1)
+      def last_commit(): return max(struct.unpack('Q', pread(data, 8, at))[0] for at in (144, 4240))
+      def commit():
+          number = last_commit() + 1
+          write(data, b'x' * 4096, 4096 * (number + 1))
+          write(data, struct.pack('Q', number), 4096 * (number % 2) + 144); fsync(data)
+          return number
+      def close_lmdb(): close(data); close(users)
+      def lock_directory(how=LOCK_EX):
+          global directory
+          os.makedirs(name + '.d', exist_ok=True)
+          directory = opened(name + '.d', os.O_RDONLY); flock(directory, how | LOCK_NB)
+      def save(file): close(opened(name + '.d/' + file, os.O_WRONLY | os.O_CREAT | os.O_TRUNC))
       def reopen(name, elsewhere, times):
           other = opened(elsewhere)
           for _ in range(times):
@@ -445,6 +467,98 @@ class LockTest {
     assertThat(theirs.ask("connect(name); rows()")).isEqualTo(LOCKED);
     ours.run("add_rows(2); db.close()");
     assertThat(theirs.ask("rows()")).isEqualTo("(4, 'ok')");
+  }
+
+  /** Waits for the release of the last handle, which the kernel sends after the close. */
+  private static void awaitUnguarded(Python observer) {
+    Await.until(
+        "the end of the guard lock",
+        SOON,
+        () -> observer.ask("holder(opened(name + '.mdb', os.O_RDONLY), W)").equals("nobody"));
+  }
+
+  @Test
+  void of_the_hosts_that_have_an_lmdb_open_all_read_and_only_the_first_to_write_writes() {
+    Python ours = program(here, "lmdb");
+    Python neighbour = program(here, "lmdb");
+    Python early = program(there, "lmdb");
+    Python late = program(journaled, "lmdb");
+    ours.run("open_lmdb(); close_lmdb()");
+    awaitUnguarded(early);
+    List.of(early, ours, neighbour).forEach(each -> each.run("open_lmdb()"));
+
+    assertThat(ours.ask("commit()")).isEqualTo("1");
+    ours.run("close_lmdb()");
+    assertThat(neighbour.ask("commit()")).isEqualTo("2");
+    late.run("open_lmdb()");
+    assertThat(late.ask("last_commit()")).isEqualTo("2");
+    neighbour.run("close_lmdb()");
+    awaitUnguarded(ours);
+
+    assertThat(early.ask("commit()")).as("it has missed commits").isEqualTo("EBUSY");
+    assertThat(late.ask("commit()")).as("it has opened beside a writer").isEqualTo("EBUSY");
+    assertThat(there.log()).contains("another mount has written this LMDB database");
+    List.of(early, late).forEach(each -> each.run("close_lmdb()"));
+    ours.run("open_lmdb()");
+    assertThat(ours.ask("commit()")).isEqualTo("3");
+  }
+
+  @Test
+  void an_lmdb_passes_from_a_host_that_has_closed_it_to_the_next() {
+    List<Python> hosts = List.of(program(journaled, "lmdb-turns"), program(there, "lmdb-turns"));
+    for (int turn = 1; turn <= 4; turn++) {
+      Python host = hosts.get(turn % 2);
+      host.run("open_lmdb()");
+      assertThat(host.ask("commit()")).isEqualTo("" + turn);
+      host.run("close_lmdb()");
+      awaitUnguarded(hosts.get(1 - turn % 2));
+    }
+  }
+
+  @Test
+  void hosts_that_use_an_lmdb_still_write_other_files_together() {
+    for (Mount mount : List.of(here, there)) {
+      program(mount, "beside-lmdb")
+          .run("write(f, b'x' * 8192); fsync(f); open_lmdb(); write(opened(name), b'y' * 8192)");
+    }
+  }
+
+  @Test
+  void of_two_hosts_with_a_flock_on_a_directory_only_the_first_writes_in_it() {
+    Python ours = program(here, "flocked");
+    Python theirs = program(there, "flocked");
+    ours.run("lock_directory(); save('LOCK'); save('table')");
+    theirs.run("lock_directory(LOCK_SH); save('without-an-exclusive-lock'); close(directory)");
+
+    theirs.run("lock_directory()");
+    assertThat(theirs.ask("save('LOCK')")).isEqualTo("EBUSY");
+    assertThat(there.log()).contains("both have flock on this directory");
+    ours.run("flock(directory, LOCK_UN)");
+    Await.until("the unlock is noticed", SOON, () -> theirs.ask("save('new')").equals("ok"));
+
+    ours.run("flock(directory, LOCK_EX)");
+    assertThat(ours.ask("save('newer')")).isEqualTo("EBUSY");
+    theirs.close();
+    Await.until("the exit is noticed", SOON, () -> ours.ask("save('newer')").equals("ok"));
+  }
+
+  @Test
+  @Tag("long")
+  void the_guards_of_an_lmdb_and_of_a_directory_survive_the_worker_and_end_with_their_program() {
+    Python ours = program(journaled, "guards-restart");
+    Python theirs = program(there, "guards-restart");
+    ours.run("open_lmdb(); lock_directory(); save('LOCK')");
+    theirs.run("open_lmdb(); lock_directory()");
+
+    journaled.killWorker();
+    journaled.awaitServing();
+
+    assertThat(theirs.ask("save('LOCK')")).isEqualTo("EBUSY");
+    assertThat(theirs.ask("holder(data, W)")).startsWith("W");
+    assertThat(ours.ask("commit()")).isEqualTo("1");
+    ours.close();
+    awaitUnguarded(theirs);
+    Await.until("the exit is noticed", SOON, () -> theirs.ask("save('LOCK')").equals("ok"));
   }
 
   @Test

@@ -199,6 +199,9 @@ public final class MountStartup {
             : MountTable.at(mountPoint)
                 .orElseThrow(() -> new IOException(mountPoint + " was unmounted immediately"));
     files.mounts().setDevice(entry.device());
+    if (!localLocks) {
+      files.vfs().locks().directories().start(new KernelFlocks(entry.device())::isExclusive);
+    }
     resources.add(ProcessMemory.startTrimming(data.path(), data.pool(), fuse::releaseBuffers));
     if (succession.isSupervisionBroken()) {
       warn(List.of(NO_RESTARTS));

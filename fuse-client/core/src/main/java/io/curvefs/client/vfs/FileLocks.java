@@ -60,6 +60,8 @@ public final class FileLocks implements AutoCloseable {
   private final boolean isStrict;
   private final SqliteWalGuard walGuard;
   private final SqliteWalIndex walIndex;
+  private final LmdbGuard lmdb;
+  private final DirectoryFlockGuard directories;
   private final Map<InodeId, HostFileLocks> locked = new ConcurrentHashMap<>();
   private final Scheduler scheduler;
   private final Semaphore invalidatingWalIndex;
@@ -96,8 +98,20 @@ public final class FileLocks implements AutoCloseable {
             waits.retryLater(() -> releaseClosedOrRetry(inode));
           }
         });
+    GuardLocks guards = new Guards();
+    this.lmdb = new LmdbGuard(namespace, files, guards, scheduler);
+    this.directories = new DirectoryFlockGuard(guards);
+    lmdb.inherit();
     meta.state().register(replies);
     meta.state().register(client);
+  }
+
+  LmdbGuard lmdb() {
+    return lmdb;
+  }
+
+  public DirectoryFlockGuard directories() {
+    return directories;
   }
 
   /** A pending lock request. It is completed exactly once, on any thread. */
@@ -215,7 +229,9 @@ public final class FileLocks implements AutoCloseable {
 
   /** Whether a process on this mount holds a lock on the file. */
   public boolean areHeldOn(InodeId inode) {
-    return locked.containsKey(inode);
+    HostFileLocks file = locked.get(inode);
+    List<FileLock> held = file == null ? List.of() : file.held();
+    return file != null && (held.isEmpty() || !held.stream().allMatch(GuardLocks.LMDB::owns));
   }
 
   /** See {@link HostFileLocks#requireNoneLost}. */
@@ -397,6 +413,57 @@ public final class FileLocks implements AutoCloseable {
       if (!file.held().containsAll(before)) {
         waits.wake(inode);
       }
+    }
+  }
+
+  private final class Guards implements GuardLocks {
+    /** No release of a handle ends a guard lock. */
+    private static final long NO_HANDLE = 0;
+
+    @Override
+    public @Nullable Attributes acquire(InodeId inode, LockOwner guard, Duration patience)
+        throws IOException {
+      FileLock lock = GuardLocks.lock(guard, FileLock.Type.EXCLUSIVE);
+      Deadline deadline = Deadline.in(scheduler, patience);
+      while (true) {
+        try {
+          return with(inode, file -> file.set(NO_HANDLE, lock, LockContention.IMMEDIATE));
+        } catch (ErrorCodeException e) {
+          if (e.errorCode() != ErrorCode.EAGAIN || deadline.hasPassed()) {
+            throw e;
+          }
+        }
+        scheduler.pause(REMOTE_RELEASE_GRACE);
+      }
+    }
+
+    @Override
+    public Runnable abandon(InodeId inode, LockOwner guard) {
+      HostFileLocks file = locked.get(inode);
+      return file != null && file.closedBy(guard) ? () -> releaseClosedOrRetry(inode) : () -> {};
+    }
+
+    @Override
+    public boolean isHeldElsewhere(InodeId inode, LockOwner guard) throws IOException {
+      int session = meta.session().value();
+      return client.remoteLocks(inode).stream()
+          .anyMatch(lock -> guard.owns(lock) && lock.getSession() != session);
+    }
+
+    @Override
+    public List<FileLock> heldOn(InodeId inode) {
+      HostFileLocks file = locked.get(inode);
+      return file == null ? List.of() : file.held();
+    }
+
+    @Override
+    public List<InodeId> lockedInodes() {
+      return List.copyOf(locked.keySet());
+    }
+
+    @Override
+    public void later(Runnable task) {
+      waits.retryLater(task);
     }
   }
 

@@ -181,6 +181,7 @@ public final class FileRequests {
     FileHandle open = files.get(opened.handle());
     if ((flags & ACCESS_MODE) == READ_WRITE) {
       vfs.handles().allowMapping(opened.handle());
+      vfs.locks().lmdb().afterOpen(open);
     }
     OpenReply reply =
         cache

@@ -99,6 +99,10 @@ public final class HandleOperations {
       writeBackIfSparse(inode, fetchPages);
     } else {
       options.requireWritable();
+      EntryName entry = writeback.nameOf(inode);
+      if (entry != null) {
+        locks.directories().beforeWriting(entry.parent());
+      }
     }
     boolean bypassesJournal = access != OpenMode.READ && writeback.bypassesJournal(inode);
     OpenedInode opened =
@@ -283,6 +287,7 @@ public final class HandleOperations {
   /** Creates and opens a file in one request. */
   public OpenResult createOpen(CallerIdentity caller, InodeId parent, ByteString name, int mode)
       throws ErrorCodeException {
+    locks.directories().beforeWriting(parent);
     return createOpen(caller, parent, name, mode, HandleOwner.WRITER);
   }
 
@@ -319,7 +324,7 @@ public final class HandleOperations {
   }
 
   public void release(long handle) throws IOException {
-    InodeId inode;
+    InodeId inode = null;
     boolean endsWriting;
     try {
       FileHandle open = files.use(handle);
@@ -327,7 +332,13 @@ public final class HandleOperations {
       endsWriting = open.isWritable() && !open.hasFailed();
       locks.released(inode, handle);
     } finally {
-      files.release(handle);
+      try {
+        files.release(handle);
+      } finally {
+        if (inode != null) {
+          locks.lmdb().afterRelease(inode);
+        }
+      }
     }
     if (endsWriting) {
       rewrites.afterRelease(inode);

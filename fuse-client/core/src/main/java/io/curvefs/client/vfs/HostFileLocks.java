@@ -121,9 +121,9 @@ final class HostFileLocks {
     claims.addAll(inherited.claims());
     held = saved.locks();
     for (HandleLock each : saved.held()) {
-      if (files.contains(each.handle())) {
+      if (files.contains(each.handle()) || GuardLocks.isGuard(each.lock())) {
         handles.put(LockOwner.of(each.lock()), each.handle());
-      } else if (!SqliteWalGuard.OWNER.owns(each.lock())) {
+      } else {
         departedOwners.add(LockOwner.of(each.lock()));
       }
     }

@@ -37,6 +37,7 @@ public final class OpenDirectories {
   private final PendingDataGate pending;
   private final StaleReadGuard staleReads;
   private final ListingFilter filter;
+  private final DirectoryFlockGuard flocks;
   private final InodeId root;
 
   /** By handle, the attributes at the open. Handles of earlier workers are absent. */
@@ -50,6 +51,7 @@ public final class OpenDirectories {
       OpenFiles files,
       StaleReadGuard staleReads,
       ListingFilter filter,
+      DirectoryFlockGuard flocks,
       InodeId root) {
     this.namespace = namespace;
     this.state = state;
@@ -59,6 +61,7 @@ public final class OpenDirectories {
     this.pending = files.pending();
     this.staleReads = staleReads;
     this.filter = filter;
+    this.flocks = flocks;
     this.root = root;
     this.streams = new HandleTable<>(state);
     this.index = new DirectoryOffsetIndex(state, DirectoryOffsetIndex.BYTES_MAX);
@@ -66,6 +69,7 @@ public final class OpenDirectories {
       streams.inherit(
           saved.handle(),
           new DirectoryStream(namespace, scheduler, siblings, filter, index, saved));
+      flocks.onOpened(saved.directory(), saved.handle());
     }
   }
 
@@ -104,6 +108,7 @@ public final class OpenDirectories {
     }
     streams.put(handle, stream);
     opened.put(handle, attributes);
+    flocks.onOpened(directory, handle);
     return handle;
   }
 
@@ -142,7 +147,13 @@ public final class OpenDirectories {
    *     entry, from any open of the directory
    */
   public void read(long handle, long offset, NameVisitor visitor) throws ErrorCodeException {
-    streams.get(handle).read(offset, Integer.MAX_VALUE, visitor);
+    toRead(handle).read(offset, Integer.MAX_VALUE, visitor);
+  }
+
+  private DirectoryStream toRead(long handle) throws ErrorCodeException {
+    DirectoryStream stream = streams.get(handle);
+    flocks.onListed(stream.directory(), handle);
+    return stream;
   }
 
   /** Receives directory entries with their attributes until its buffer is full. */
@@ -161,7 +172,7 @@ public final class OpenDirectories {
   /** Like {@link #read}, but also returns attributes (readdirplus). */
   public void readWithAttributes(long handle, long offset, EntryVisitor visitor)
       throws ErrorCodeException {
-    DirectoryStream stream = streams.get(handle);
+    DirectoryStream stream = toRead(handle);
     List<Attributes> recorded = new ArrayList<>();
     stream.read(
         offset,
@@ -204,7 +215,10 @@ public final class OpenDirectories {
 
   public void release(long handle) throws ErrorCodeException {
     opened.remove(handle);
-    streams.remove(handle).close();
+    DirectoryStream stream = streams.remove(handle);
+    InodeId directory = stream.directory();
+    stream.close();
+    flocks.onReleased(directory, handle);
   }
 
   int count() {

@@ -6,7 +6,6 @@ import com.github.benmanes.caffeine.cache.Caffeine;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.id.InodeId;
-import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -23,7 +22,8 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Such a connection holds SQLite's SHARED lock on the database file from before it opens the WAL
  * until after it has closed it. Invariant: while a process holds that lock, its mount holds the
- * <em>guard lock</em> on the same file, exclusively before the process writes. Thread-safe.
+ * {@linkplain GuardLocks guard lock} on the same file, exclusively before the process writes.
+ * Thread-safe.
  *
  * <p>Denying a reader's lock on the {@code -shm} file would be too late. SQLite has opened the WAL
  * by then, ignores its busy timeout, and fails with "locking protocol" after 10 s. However, a
@@ -34,8 +34,7 @@ import org.slf4j.LoggerFactory;
 final class SqliteWalGuard {
   private static final Logger log = LoggerFactory.getLogger(SqliteWalGuard.class);
 
-  /** The owner of guard locks. The kernel's owner ids are pseudo-random 64-bit numbers. */
-  static final LockOwner OWNER = new LockOwner(0x53514c697465574cL, false);
+  static final LockOwner OWNER = GuardLocks.SQLITE;
 
   /** The byte range of SQLite's SHARED and EXCLUSIVE locks. */
   private static final long SHARED_FIRST = 0x40000002L;
@@ -95,7 +94,7 @@ final class SqliteWalGuard {
   }
 
   static FileLock guardLock(FileLock.Type type) {
-    return OWNER.unlock().toBuilder().setFirst(LockList.END).setType(type).build();
+    return GuardLocks.lock(OWNER, type);
   }
 
   static boolean isExclusive(List<FileLock> held) {

@@ -132,6 +132,7 @@ public final class Vfs {
             files,
             staleReads,
             listingFilter,
+            locks.directories(),
             options.root());
     this.space = new SparseFileOperations(namespace, meta, files, quotas, options);
     this.requests = new FileRequests(this, files, staleReads, namespace);

@@ -76,6 +76,7 @@ public final class WriteOperations {
     FileHandle open = toWrite(handle, offset + src.remaining());
     // The pages may be older than a lost session. SQLite maps its WAL index under a shared lock.
     locks.requireNoneLost(open.data.inode());
+    locks.lmdb().beforeWrite(open.data, offset, src);
     open.cached
         .mappedWrites()
         .serve(offset, isOnePage, () -> writeChanges(open, offset, src), () -> flushPages(open));
@@ -133,7 +134,9 @@ public final class WriteOperations {
   /** Writes all data, or fails if only part of it fits. */
   public void writeFully(long handle, long offset, ByteBuffer src) throws IOException {
     pending.awaitRequired(files.get(handle).data.inode()); // or its upload would overwrite this
-    toWrite(handle, offset + src.remaining()).write(offset, src);
+    FileHandle open = toWrite(handle, offset + src.remaining());
+    locks.lmdb().beforeWrite(open.data, offset, src);
+    open.write(offset, src);
   }
 
   private FileHandle toWrite(long handle, long end) throws IOException {
