@@ -16,6 +16,7 @@ import io.curvefs.runtime.auth.AccessToken;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -38,6 +39,19 @@ public final class ClientsCommand extends MetaServerRequestCommand {
       description = "File system name. Default: all")
   private String name = "";
 
+  @Option(
+      names = "--absent",
+      description =
+          "List instead the clients that have lost their session, and for which removed files are kept.")
+  private boolean absent;
+
+  @Option(
+      names = "--release",
+      paramLabel = "SESSION",
+      description =
+          "Let the removed files of an absent client be deleted. If it returns, its programs get errors from them.")
+  private @Nullable Integer release;
+
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
@@ -57,6 +71,10 @@ public final class ClientsCommand extends MetaServerRequestCommand {
   public Integer call() throws IOException {
     CoordinateReply reply;
     try (AdminClient client = connect()) {
+      if (absent || release != null) {
+        new AbsentClientsReport(client, name, json).run(release);
+        return 0;
+      }
       reply = listClients(client, name);
     }
     if (json) {

@@ -12,6 +12,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -21,6 +22,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestMethodOrder;
 import org.junit.jupiter.api.Timeout;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.json.JsonMapper;
 
 /** Locks of flock(2) and fcntl(2) between the mounts of several hosts. */
 @Timeout(300)
@@ -592,6 +595,7 @@ class LockTest {
   void hosts_that_died_or_slept_lose_their_locks_and_what_they_wrote_under_them_never_lands() {
     Mount dying = SharedCluster.get().mount(here.fileSystem());
     program(dying, "dead").run("flock(f, LOCK_EX)");
+    program(dying, "dead.tmp").run("write(f, b'x' * 65536); fsync(f); os.unlink(name)");
     List<Mount> sleeping = List.of(there, journaled);
     List<Python> sleepers = new ArrayList<>();
     List<Python> heirs = new ArrayList<>();
@@ -676,6 +680,30 @@ class LockTest {
       assertThat(heirs.get(i).ask("flock(opened(name + '.kept'), LOCK_EX | LOCK_NB)"))
           .isEqualTo("EAGAIN");
     }
+    releaseTheOnlyAbsentClient();
+  }
+
+  private static Shell.Result clients(String... options) {
+    List<String> command = new ArrayList<>(List.of("clients", here.fileSystem()));
+    command.addAll(List.of(options));
+    return SharedCluster.get().run(command);
+  }
+
+  /** The mounts that have returned have taken their removed files over. */
+  private static void releaseTheOnlyAbsentClient() {
+    Supplier<JsonNode> absent =
+        () -> JsonMapper.shared().readTree(clients("--absent", "--json").ok().out());
+    Await.until(
+        "only the dead mount is absent",
+        SOON,
+        () -> absent.get().size() == 1 && absent.get().path(0).path("bytes").asLong() >= 65536);
+    String session = absent.get().path(0).path("session").asString();
+    assertThat(clients("--absent").ok().out()).contains(session, here.fileSystem());
+
+    clients("--release", session).ok();
+
+    assertThat(absent.get()).isEmpty();
+    assertThat(clients("--release", session).oneLineError()).contains("clients --absent");
   }
 
   @Test

@@ -5,6 +5,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.group.SessionEnd;
 import io.curvefs.metaserver.state.ReplyCache;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
@@ -43,13 +44,11 @@ record SessionReaper(Function<SessionId, CompletableFuture<Boolean>> isLive, Wal
       if (ReplyCache.isExpired(group.rows(), session.value())
           || !isLive(group.scheduler(), session)) {
         // This can overtake the coordinator's report that the session has timed out.
-        leadership.retainRemovedFiles(session, group.rows(), group.scheduler().nanoTime());
-        BlockingProposer.propose(
-            group,
-            leadership,
-            LogEntry.newBuilder()
-                .setExpireSession(ReplyCache.expiry(session.value(), clock.now())));
-        leadership.removeSession(session);
+        BlockingProposer.await(
+            group.scheduler(),
+            group.id(),
+            new SessionEnd(group, leadership, group.scheduler().now())
+                .timedOut(ReplyCache.expiry(session.value(), clock.now()), ""));
         log.info("group {}: session {} has ended", group.id(), session);
       }
     }

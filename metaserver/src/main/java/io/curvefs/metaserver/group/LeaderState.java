@@ -3,6 +3,7 @@ package io.curvefs.metaserver.group;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.session.AbsentSessions;
 import io.curvefs.metaserver.session.ChangeNotices;
 import io.curvefs.metaserver.session.InodeChange;
 import io.curvefs.metaserver.session.InodeLeaseTable;
@@ -16,11 +17,9 @@ import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.state.ChangedInodes;
 import io.curvefs.metaserver.state.FileLockRows;
-import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.ReplyCache;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
-import io.curvefs.proto.Inode;
 import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.runtime.time.Scheduler;
@@ -57,6 +56,7 @@ public final class LeaderState {
   private final Map<Integer, Integer> versionEpochs = new ConcurrentHashMap<>();
   private final InodeAllocator inodes;
   private final SessionOpenInodeTracker opens;
+  private final AbsentSessions absentSessions = new AbsentSessions();
   private final RecentRefusals refusals = new RecentRefusals();
   private final RecentRefusals sentRefusals;
   private final QuotaUpdateOrder quotaUpdates = new QuotaUpdateOrder();
@@ -254,19 +254,8 @@ public final class LeaderState {
     return delayingSessions.remove(session);
   }
 
-  /**
-   * Keeps the removed files that an ended session has open, because its mount may return. That
-   * includes those in the trash, which can be purged at any time. Call before the session's expiry
-   * is proposed, unless its mount is known to have closed it.
-   */
-  public void retainRemovedFiles(SessionId session, RowView rows, long nowNanos) {
-    opens.retain(
-        session,
-        file -> {
-          Inode inode = new NamespaceRows(rows, file.fileSystem()).inode(file.inode());
-          return inode != null && inode.getNlink() == 0;
-        },
-        nowNanos);
+  public AbsentSessions absentSessions() {
+    return absentSessions;
   }
 
   /** Removes the leases and open files of an ended session. */

@@ -31,6 +31,7 @@ import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.slice.FormatVersion;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -39,6 +40,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.IntPredicate;
+import java.util.function.IntSupplier;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -61,6 +63,7 @@ public final class MetadataRaftGroup {
   private final RecentRefusals sentRefusals = new RecentRefusals();
   private final Scheduler scheduler;
   private final ClockJumpFilter clockBounds;
+  private final IntSupplier formatVersion;
   private final LongAdder requests = new LongAdder();
   private final PartitionRequestCounters partitionRequests = new PartitionRequestCounters();
   private final LongAdder kernelNameWaits = new LongAdder();
@@ -76,6 +79,7 @@ public final class MetadataRaftGroup {
    *
    * @param mayHaveLeases whether a session may hold a lease, as far as this server knows
    * @param hasEarlierHistory {@code FileSystem.has_earlier_history}, by file system id
+   * @param formatVersion the cluster's, as far as this server knows
    * @param foreground shared by all groups of this server
    * @param committed must also be given each entry that the replica applies
    * @param clones must wrap the replica's state machine
@@ -85,6 +89,7 @@ public final class MetadataRaftGroup {
       LeasePeriods periods,
       Predicate<SessionId> mayHaveLeases,
       IntPredicate hasEarlierHistory,
+      IntSupplier formatVersion,
       ForegroundLoad foreground,
       CommittedTransactions committed,
       RecentClones clones,
@@ -92,6 +97,7 @@ public final class MetadataRaftGroup {
       ClockJumpFilter clockBounds) {
     this.scheduler = scheduler;
     this.clockBounds = clockBounds;
+    this.formatVersion = formatVersion;
     this.foreground = foreground;
     this.committed = committed;
     this.clones = clones;
@@ -166,6 +172,11 @@ public final class MetadataRaftGroup {
 
   public Scheduler scheduler() {
     return scheduler;
+  }
+
+  /** Whether the holders of removed files may be written to the rows. */
+  public boolean storesHolders() {
+    return formatVersion.getAsInt() > FormatVersion.PREVIOUS;
   }
 
   /** Returns this server's bounds for the time of day. */
@@ -627,7 +638,7 @@ public final class MetadataRaftGroup {
   }
 
   /** Records in an effect that removes a link whether any session may have the inode open. */
-  private static void markOpen(
+  private void markOpen(
       LeaderState leader, int fileSystem, Effect.Builder effect, List<FileKey> blockedFiles) {
     if (!effect.hasChangeLinks() || effect.getChangeLinks().getDelta() >= 0) {
       return;
@@ -635,9 +646,12 @@ public final class MetadataRaftGroup {
     ChangeLinks.Builder change = effect.getChangeLinksBuilder();
     FileKey file = new FileKey(fileSystem, new InodeId(change.getInode()));
     boolean isBlocked = leader.opens().tryBlockOpens(file);
-    change.setMayBeOpen(!isBlocked);
+    change.setMayBeOpen(!isBlocked).clearHolders();
     if (isBlocked) {
       blockedFiles.add(file);
+    } else if (storesHolders() && !change.hasTrash()) {
+      // The trash keeps its files long after their close, which would leave outdated holders.
+      leader.opens().holders(file).forEach(session -> change.addHolders(session.value()));
     }
   }
 

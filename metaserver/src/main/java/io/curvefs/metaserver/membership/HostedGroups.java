@@ -176,6 +176,7 @@ public final class HostedGroups implements AutoCloseable {
             periods,
             mayHaveLeases,
             hasEarlierHistory,
+            host::formatVersion, // known before the first heartbeat
             foreground,
             committed,
             clones,

@@ -6,6 +6,7 @@ import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.group.PartitionPlacement;
+import io.curvefs.metaserver.session.AbsentSessions.Holder;
 import io.curvefs.metaserver.session.ChangeNotices;
 import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
@@ -57,7 +58,11 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
                 return RpcErrors.failedWith(ErrorCode.BUSY, "a file is shut just now");
               }
               if (request.getPreviousSession() != 0) {
-                opens.onMountReturned(new SessionId(request.getPreviousSession()), opened.keySet());
+                SessionId previous = new SessionId(request.getPreviousSession());
+                opens.onMountReturned(previous, opened.keySet());
+                if (request.getFullList()) {
+                  leadership.absentSessions().onReturned(new Holder(fileSystem, previous));
+                }
               }
               for (OpenInode closed : request.getClosedList()) {
                 opens.close(file(fileSystem, closed), session, closed.getNumber());

@@ -5,12 +5,13 @@ import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.group.PartitionPlacement;
+import io.curvefs.metaserver.group.SessionEnd;
 import io.curvefs.metaserver.state.ReplyCache;
-import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.RequestId;
+import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
 import java.util.concurrent.CompletableFuture;
@@ -49,13 +50,9 @@ record RequestOutcomeService(PartitionPlacement placement, SessionLivenessQuery 
 
   private CompletableFuture<Outcome> expire(
       MetadataRaftGroup group, LeaderState leadership, SessionId session) {
-    leadership.retainRemovedFiles(session, group.rows(), group.scheduler().nanoTime());
-    LogEntry.Builder entry =
-        LogEntry.newBuilder()
-            .setExpireSession(ReplyCache.expiry(session.value(), group.scheduler().now()));
-    return group
-        .proposeNow(leadership, entry)
-        .whenComplete((done, failure) -> leadership.removeSession(session));
+    Timestamp now = group.scheduler().now();
+    return new SessionEnd(group, leadership, now)
+        .timedOut(ReplyCache.expiry(session.value(), now), "");
   }
 
   private static CompletableFuture<ReadReply> reply(MetadataRaftGroup group, RequestId lost) {

@@ -16,7 +16,7 @@ import java.time.Duration;
  * @param session how long a session lasts without a heartbeat
  * @param metadata how long a metadata lease lasts after the request that renews it
  * @param cooldown how long a changed inode is not leased, because it is likely to change again
- * @param orphanRetention how long the unlinked files of an expired session count as open
+ * @param orphanRetention how long one leader keeps the removed files of an absent session
  */
 public record LeasePeriods(
     Duration session, Duration metadata, Duration cooldown, Duration orphanRetention) {

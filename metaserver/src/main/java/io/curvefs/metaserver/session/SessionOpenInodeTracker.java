@@ -5,6 +5,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import java.time.Duration;
 import java.util.Collection;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -18,12 +19,12 @@ import java.util.function.Predicate;
  * Thread-safe.
  */
 public final class SessionOpenInodeTracker {
-  /**
-   * The default of {@link LeasePeriods#orphanRetention}: as long as a mount waits for the
-   * metaservers by default. The volume crash test shortens it.
-   */
+  /** The default of {@link LeasePeriods#orphanRetention}. The volume crash test shortens it. */
   public static final Duration RETENTION =
-      Duration.ofSeconds(Long.getLong("curvefs.orphan_retention_seconds", 30 * 60));
+      Duration.ofSeconds(Long.getLong("curvefs.orphan_retention_seconds", 7 * 24 * 60 * 60));
+
+  /** The limit for {@link #retain}, whose files no admin can see or release. */
+  private static final Duration RETAINED_MAX = Duration.ofMinutes(30);
 
   private static final Duration ORPHAN_CHECK_INTERVAL = Duration.ofMinutes(5);
 
@@ -40,7 +41,7 @@ public final class SessionOpenInodeTracker {
 
   /**
    * Files that count as open for mounts that have lost their sessions. Each has those sessions,
-   * with the time of their end.
+   * with the time of their end. Only in format version 12, whose rows have no holders.
    */
   @GuardedBy("this")
   private final Map<FileKey, Map<SessionId, Long>> retained = new HashMap<>();
@@ -203,6 +204,23 @@ public final class SessionOpenInodeTracker {
     return others;
   }
 
+  /** Returns the sessions that are known to hold the file open, in ascending order. */
+  public List<SessionId> holders(FileKey file) {
+    return holdersBesides(file, List.of());
+  }
+
+  /** Like {@link #holders}, without those given. Visits all sessions only if there are others. */
+  public synchronized List<SessionId> holdersBesides(FileKey file, List<SessionId> known) {
+    long others =
+        opens.getOrDefault(file, 0) - known.stream().filter(one -> isOpenBy(file, one)).count();
+    return bySession.entrySet().stream()
+        .filter(files -> files.getValue().containsKey(file) && !known.contains(files.getKey()))
+        .limit(others)
+        .map(Map.Entry::getKey)
+        .sorted(Comparator.comparingInt(SessionId::value))
+        .toList();
+  }
+
   /** Whether everything that the session holds open is known. */
   public synchronized boolean isReported(SessionId session) {
     return !unreported.contains(session);
@@ -227,13 +245,14 @@ public final class SessionOpenInodeTracker {
     }
   }
 
-  private synchronized List<FileKey> openBy(SessionId session) {
+  public synchronized List<FileKey> openBy(SessionId session) {
     return List.copyOf(bySession.getOrDefault(session, Map.of()).keySet());
   }
 
   /** Closes the files that have been retained for the given time. */
   public synchronized void releaseRetained(long nowNanos, Duration retention) {
-    releaseRetainedIf(absent -> nowNanos - absent.getValue() >= retention.toNanos());
+    long nanos = Math.min(retention.toNanos(), RETAINED_MAX.toNanos());
+    releaseRetainedIf(absent -> nowNanos - absent.getValue() >= nanos);
   }
 
   /** Undoes {@link #retain} for a session that its mount turns out to have closed. */

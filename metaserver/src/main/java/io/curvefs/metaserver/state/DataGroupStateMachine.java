@@ -82,6 +82,14 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
           new SpaceEntryApplier(rows, index).expire(entry.getExpireSession().getSession());
           yield applied();
         }
+        case CHANGE_HOLDERS -> {
+          HolderRows.change(rows, entry.getChangeHolders());
+          yield applied();
+        }
+        case RELEASE_HOLDER -> {
+          HolderRows.release(rows, entry.getReleaseHolder());
+          yield applied();
+        }
         case FENCE_SMALL_WRITES -> {
           SmallWritesFence.raise(rows, entry.getFenceSmallWrites());
           yield applied();

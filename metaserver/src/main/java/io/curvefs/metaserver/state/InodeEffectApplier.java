@@ -51,6 +51,7 @@ record InodeEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater inodes,
     } else if (change.hasTrash()) {
       trash.add(inode, change.getTrash());
     } else if (change.getMayBeOpen()) {
+      HolderRows.change(inode, change.getHoldersList(), List.of());
       inodes.writeChanged(inode);
       rows.put(RowKeys.orphan(fileSystem, inode.getId()), EMPTY_VALUE);
     } else {

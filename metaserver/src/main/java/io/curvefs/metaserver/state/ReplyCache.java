@@ -4,6 +4,7 @@ import com.google.protobuf.CodedInputStream;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.Absence;
 import io.curvefs.proto.ExpireSession;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.RequestId;
@@ -100,10 +101,15 @@ public final class ReplyCache {
   static void expire(WriteSet rows, ExpireSession expiry) {
     int session = expiry.getSession();
     boolean keeps = expiry.getKeepUntil() != 0;
+    ExpireSession before = rows.get(RowKeys.expiredSession(session), ExpireSession.parser());
     // a duplicate entry must not advertise replies that were already deleted
-    if (!keeps || !isExpired(rows, session)) {
-      rows.put(RowKeys.expiredSession(session), expiry.toBuilder().clearSession());
-    }
+    ExpireSession.Builder tombstone =
+        (keeps && before != null ? before : expiry)
+            .toBuilder().clearSession().clearUnmounted().clearAbsence();
+    Absence absence = HolderRows.afterExpiry(before, expiry);
+    rows.put(
+        RowKeys.expiredSession(session),
+        absence == null ? tombstone : tombstone.setAbsence(absence));
     rows.delete(RowKeys.session(session));
     if (!keeps) {
       for (RowView.Row slot : rows.scan(RowKeys.slots(session), null, PER_SESSION_MAX)) {

@@ -3,6 +3,7 @@ package io.curvefs.metaserver.supply;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.VolumePool;
+import io.curvefs.metaserver.state.HolderRows;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.SpaceTotals;
 import io.curvefs.metaserver.state.TrashRowReader;
@@ -143,6 +144,7 @@ public final class ReclaimableSpaceChecker {
     return orphans()
         .filter(
             inode -> !opens.isOpen(new SessionOpenInodeTracker.FileKey(pool.fileSystem(), inode)))
+        .filter(inode -> !HolderRows.hasAbsentHolder(rows, pool.fileSystem(), inode))
         .anyMatch(blocks::mayHaveBlocks);
   }
 

@@ -7,6 +7,8 @@ import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.InlineUploadQueue;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.group.SessionEnd;
+import io.curvefs.metaserver.state.HolderRows;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.PendingWriteRows;
 import io.curvefs.metaserver.state.TransactionLocks;
@@ -79,15 +81,27 @@ public final class ParticipantRequestHandler {
                   reply ->
                       afterUploads(leadership, request.getDropFileSystem().getFileSystem(), reply));
       case EXPIRE_SESSION -> {
-        SessionId session = new SessionId(request.getExpireSession().getSession());
-        if (request.getTimedOut()) {
-          leadership.retainRemovedFiles(session, group.rows(), group.scheduler().nanoTime());
-        } else {
-          leadership.opens().releaseRetained(session);
-        }
-        yield propose(group, leadership, entry.setExpireSession(request.getExpireSession()))
-            .whenComplete((reply, failure) -> leadership.removeSession(session));
+        SessionEnd end = new SessionEnd(group, leadership, request.getTime());
+        yield toReply(
+            request.getTimedOut()
+                ? end.timedOut(request.getExpireSession(), request.getHost())
+                : end.unmounted(request.getExpireSession()));
       }
+      case LIST_ABSENT_HOLDERS ->
+          group
+              .readBarrier()
+              .thenApplyAsync(
+                  passed ->
+                      ParticipateReply.newBuilder()
+                          .addAllAbsentHolders(
+                              HolderRows.list(group.rows(), request.getListAbsentHolders()))
+                          .build(),
+                  readers);
+      case RELEASE_HOLDER ->
+          group.storesHolders()
+              ? toReply(
+                  group.proposeNow(leadership, entry.setReleaseHolder(request.getReleaseHolder())))
+              : CompletableFuture.completedFuture(ParticipateReply.getDefaultInstance());
       case STATUS ->
           group
               .barrier(leadership)

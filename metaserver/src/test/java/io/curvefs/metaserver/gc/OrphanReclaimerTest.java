@@ -4,10 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.session.AbsentSessions.Holder;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
+import io.curvefs.metaserver.state.HolderRows;
+import io.curvefs.metaserver.state.ReplyCache;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
+import io.curvefs.proto.AbsentHolder;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.Effect;
@@ -17,12 +21,18 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.Mutation;
+import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.proto.ReleaseHolder;
 import io.curvefs.proto.Trashed;
+import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.FormatVersion;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -104,14 +114,154 @@ class OrphanReclaimerTest {
   private void expire(SessionId session, boolean timedOut) {
     ParticipateRequest request =
         ParticipateRequest.newBuilder()
-            .setExpireSession(ExpireSession.newBuilder().setSession(session.value()))
+            .setExpireSession(ReplyCache.expiry(session.value(), WallClock.SYSTEM.now()))
+            .setHost("gpu1")
             .setTimedOut(timedOut)
             .build();
     ParticipantRequestHandler.handle(local.group(), request, Runnable::run).join();
   }
 
+  private void admit(SessionId session) throws Exception {
+    local.apply(
+        LogEntry.newBuilder()
+            .setAdmitSession(AdmitSession.newBuilder().setSession(session.value())));
+  }
+
+  private ParticipateReply ask(ParticipateRequest.Builder request) {
+    return ParticipantRequestHandler.handle(local.group(), request.build(), Runnable::run).join();
+  }
+
+  private List<AbsentHolder> absentHolders() {
+    return ask(ParticipateRequest.newBuilder().setListAbsentHolders(LocalGroup.FILE_SYSTEM))
+        .getAbsentHoldersList();
+  }
+
+  private void release(int fileSystem) {
+    var unused =
+        ask(
+            ParticipateRequest.newBuilder()
+                .setReleaseHolder(
+                    ReleaseHolder.newBuilder()
+                        .setFileSystem(fileSystem)
+                        .setSession(SESSION.value())));
+  }
+
+  /** Makes orphan 10, which the session has open, and orphan 11, which it has closed. */
+  private void openOrphan() throws Exception {
+    admit(SESSION);
+    orphans(10, 2);
+    local.leadership().opens().open(file(10), SESSION, 1);
+  }
+
   @Test
-  void orphans_of_a_session_that_timed_out_wait_for_its_mount_for_a_while() throws Exception {
+  void the_orphans_of_an_absent_session_survive_elections_until_an_admin_releases_them()
+      throws Exception {
+    openOrphan();
+    expire(SESSION, true);
+    local.restart();
+    local.apply( // deletes its replies and locks
+        LogEntry.newBuilder().setExpireSession(ExpireSession.newBuilder().setSession(3)));
+    release(LocalGroup.FILE_SYSTEM + 1);
+    round();
+
+    assertThat(Stream.of(10, 11).filter(this::isOrphan)).containsExactly(10);
+    assertThat(absentHolders())
+        .singleElement()
+        .returns(1L, AbsentHolder::getFiles)
+        .returns("gpu1", holder -> holder.getAbsence().getHost());
+
+    release(LocalGroup.FILE_SYSTEM);
+    round();
+    assertThat(isOrphan(10)).isFalse();
+  }
+
+  @Test
+  void the_entry_that_makes_an_orphan_records_its_holders() throws Exception {
+    Inode.Builder named = Inode.newBuilder().setId(10).setType(FileType.REGULAR).setNlink(1);
+    local.apply(Effect.newBuilder().setInsertInode(InsertInode.newBuilder().setInode(named)));
+    local.leadership().opens().open(file(10), SESSION, 1);
+    Mutation.Builder unlink = Mutation.newBuilder().setFileSystem(LocalGroup.FILE_SYSTEM);
+    unlink.addEffectsBuilder().getChangeLinksBuilder().setInode(10).setDelta(-1);
+    Deadline deadline = Deadline.in(Scheduler.SYSTEM, Duration.ofMinutes(1));
+
+    local
+        .group()
+        .propose(local.leadership(), WallClock.SYSTEM.now(), unlink, null, 0, deadline)
+        .join();
+
+    assertThat(HolderRows.holders(local.group().rows(), LocalGroup.FILE_SYSTEM, new InodeId(10)))
+        .containsExactly(SESSION.value());
+  }
+
+  @Test
+  void an_election_before_the_timeout_keeps_exactly_the_orphans_that_were_still_open()
+      throws Exception {
+    SessionId other = new SessionId(4);
+    openOrphan();
+    local.leadership().opens().open(file(11), SESSION, 2);
+    local.leadership().opens().open(file(11), other, 1);
+    round();
+    local.leadership().opens().close(file(11), SESSION, 2);
+    round();
+    long entries = appliedIndex();
+    round();
+    assertThat(appliedIndex()).as("current holders cost no entry").isEqualTo(entries);
+
+    local.restart();
+    round();
+    expire(SESSION, true);
+    round();
+
+    assertThat(Stream.of(10, 11).filter(this::isOrphan)).containsExactly(10);
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {true, false})
+  void a_mount_that_returns_takes_its_orphans_over_even_before_the_group_has_expired_it(
+      boolean isEarly) throws Exception {
+    SessionId next = new SessionId(5);
+    SessionOpenInodeTracker opens = local.leadership().opens();
+    openOrphan();
+    opens.open(file(11), SESSION, 2);
+    if (!isEarly) {
+      expire(SESSION, true);
+    }
+
+    opens.report(next, Map.of(file(10), 1L), 2);
+    local.leadership().absentSessions().onReturned(new Holder(LocalGroup.FILE_SYSTEM, SESSION));
+    round();
+    expire(SESSION, true);
+    round();
+    round();
+    assertThat(Stream.of(10, 11).filter(this::isOrphan)).containsExactly(10);
+    assertThat(absentHolders()).isEmpty();
+
+    opens.close(file(10), next, 1);
+    round();
+    assertThat(isOrphan(10)).isFalse();
+  }
+
+  @Test
+  void a_leader_releases_an_absent_session_after_the_retention() throws Exception {
+    openOrphan();
+    expire(SESSION, true);
+    long longAgo = System.nanoTime() - SessionOpenInodeTracker.RETENTION.toNanos();
+    var unused =
+        local
+            .leadership()
+            .absentSessions()
+            .onHolding(new Holder(LocalGroup.FILE_SYSTEM, SESSION), longAgo);
+
+    round();
+    round();
+
+    assertThat(isOrphan(10)).isFalse();
+  }
+
+  @Test
+  void under_a_format_hold_orphans_wait_for_their_mount_only_in_memory() throws Exception {
+    local.formatVersion = FormatVersion.PREVIOUS;
+    admit(SESSION);
     SessionOpenInodeTracker opens = local.leadership().opens();
     SessionId unmounted = new SessionId(4);
     SessionId next = new SessionId(5);
@@ -124,6 +274,9 @@ class OrphanReclaimerTest {
     round();
     assertThat(Stream.of(10, 11, 12).filter(this::isOrphan)).containsExactly(10, 11);
     assertThat(opens.mayBeOpen(file(InodeId.ROOT.value()))).as("one with a name").isFalse();
+    assertThat(HolderRows.holders(local.group().rows(), LocalGroup.FILE_SYSTEM, new InodeId(10)))
+        .isEmpty();
+    assertThat(HolderRows.absence(local.group().rows(), LocalGroup.FILE_SYSTEM, 3)).isNull();
 
     opens.report(next, Map.of(file(10), 1L), 1);
     opens.onMountReturned(SESSION, Set.of(file(10)));
@@ -150,9 +303,11 @@ class OrphanReclaimerTest {
               .setChangeLinks(
                   ChangeLinks.newBuilder().setInode(inode).setDelta(-1).setTrash(item)));
     }
+    admit(SESSION);
     local.leadership().opens().open(file(10), SESSION, 1);
 
     expire(SESSION, true);
+    local.restart();
     local.apply(
         Effect.newBuilder()
             .setEmptyTrash(EmptyTrash.newBuilder().setUntil(1).addInodes(10).addInodes(11)));

@@ -29,6 +29,7 @@ import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.simulation.InSimulation;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.time.ClockJumpFilter;
+import io.curvefs.slice.FormatVersion;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -68,6 +69,7 @@ class LeasesAndTransactionsTest {
             LeasePeriods.DEFAULT,
             session -> false,
             fileSystem -> false,
+            () -> FormatVersion.CURRENT,
             new ForegroundLoad(() -> 0),
             new CommittedTransactions(),
             new RecentClones(),

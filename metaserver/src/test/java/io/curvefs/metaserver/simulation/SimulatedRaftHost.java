@@ -8,6 +8,7 @@ import io.curvefs.metaserver.raft.ReplicaWatcher;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.simulation.SimulatedProcess;
+import io.curvefs.slice.FormatVersion;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -57,7 +58,7 @@ record SimulatedRaftHost(
 
   @Override
   public int formatVersion() {
-    return 0; // no format is recorded
+    return FormatVersion.CURRENT; // every simulated server has this release
   }
 
   @Override

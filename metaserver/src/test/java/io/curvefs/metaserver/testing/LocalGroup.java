@@ -29,6 +29,7 @@ import io.curvefs.runtime.rpc.testing.FreePorts;
 import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.FormatVersion;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
@@ -51,6 +52,8 @@ public final class LocalGroup implements AutoCloseable {
   private final ForegroundLoad foreground = new ForegroundLoad(() -> 0);
   private MetadataRaftGroup group;
   private UnaryOperator<RaftGroupReplica<Outcome>> decorator = UnaryOperator.identity();
+
+  public volatile int formatVersion = FormatVersion.CURRENT;
 
   public LocalGroup(Path directory) throws Exception {
     this(directory, new RaftGroupId(1));
@@ -80,6 +83,7 @@ public final class LocalGroup implements AutoCloseable {
             LeasePeriods.DEFAULT,
             session -> false,
             fileSystem -> false,
+            () -> formatVersion,
             foreground,
             new CommittedTransactions(),
             clones,

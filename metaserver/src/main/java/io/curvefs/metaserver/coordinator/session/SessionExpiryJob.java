@@ -88,14 +88,15 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
     // Read first: a session that is neither live now nor ended afterwards has been purged.
     Set<Integer> purged = new HashSet<>(unmounted);
     purged.removeIf(tables::isLive);
-    List<Integer> ended = tables.endedSessions().stream().map(Session::getId).toList();
-    ended.forEach(purged::remove);
+    List<Session> ended = tables.endedSessions();
+    ended.forEach(session -> purged.remove(session.getId()));
     unmounted.removeAll(purged);
     inBatches(
         ended,
         batch ->
             JobStepRunner.attempt(
-                "sessions " + batch, () -> notifyGroups(reign, tables, batch, unresponsive)));
+                "sessions " + batch.stream().map(Session::getId).toList(),
+                () -> notifyGroups(reign, tables, batch, unresponsive)));
   }
 
   private static <T> void inBatches(List<T> sessions, Consumer<List<T>> work) {
@@ -130,16 +131,17 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
    * @param unresponsive the groups that have not responded in this round; this call adds to the set
    */
   private void notifyGroups(
-      LeaderTerm reign, CoordinatorTables tables, List<Integer> sessions, Set<Integer> unresponsive)
+      LeaderTerm reign, CoordinatorTables tables, List<Session> sessions, Set<Integer> unresponsive)
       throws IOException {
     Deadline deadline = Deadline.in(coordinator.scheduler(), RESPONSE_TIMEOUT);
     Map<Integer, CompletableFuture<?>> responses = new LinkedHashMap<>();
     List<GroupInfo> groups = tables.groups();
-    for (int session : sessions) {
+    for (Session session : sessions) {
       ParticipateRequest.Builder expire =
           ParticipateRequest.newBuilder()
-              .setTimedOut(!unmounted.contains(session))
-              .setExpireSession(ReplyCache.expiry(session, coordinator.now()));
+              .setTimedOut(!unmounted.contains(session.getId()))
+              .setHost(session.getHost())
+              .setExpireSession(ReplyCache.expiry(session.getId(), coordinator.now()));
       for (GroupInfo group : groups) {
         if (!unresponsive.contains(group.getId())) {
           responses.merge(
@@ -165,7 +167,7 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
               .map(
                   session ->
                       CoordinatorChange.newBuilder()
-                          .setPurgeSession(PurgeSession.newBuilder().setId(session)))
+                          .setPurgeSession(PurgeSession.newBuilder().setId(session.getId())))
               .toList());
     }
   }
