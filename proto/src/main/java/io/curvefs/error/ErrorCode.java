@@ -89,6 +89,8 @@ public enum ErrorCode {
   UPLOAD_PENDING(1022, "the file is still being uploaded from a write-back journal"),
   /** A slice of an append would span two chunks: upload a copy of it, and try again. */
   SPANS_CHUNKS(1023, "the appended data spans two chunks"),
+  /** The file no longer has the extents that a commit expects: merge it, and try again. */
+  OVERWRITTEN(1025, "another host has written to the same range"),
   /** The rows or the hold of a view are gone: start again with a new view. */
   VIEW_LOST(1030, "the consistent view was lost"),
   /** The metaserver is not, or is no longer, a member of the cluster. */

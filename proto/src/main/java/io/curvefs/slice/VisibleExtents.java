@@ -70,7 +70,8 @@ public final class VisibleExtents {
     visible.put(offset, part(piece, offset, end));
   }
 
-  private static Extent part(Extent extent, int from, int to) {
+  /** Returns the part of an extent between two chunk offsets. */
+  public static Extent part(Extent extent, int from, int to) {
     return extent.toBuilder()
         .setChunkOffset(from)
         .setLength(to - from)
@@ -97,6 +98,43 @@ public final class VisibleExtents {
       }
     }
     return pieces;
+  }
+
+  /** Like {@link #extentsIn}, with an extent of slice 0 for each hole. */
+  public List<Extent> withHoles(int from, int to) {
+    return withHoles(extentsIn(from, to), from, to);
+  }
+
+  /** Adds the holes to the visible extents of a range. */
+  public static List<Extent> withHoles(List<Extent> pieces, int from, int to) {
+    List<Extent> all = new ArrayList<>();
+    int at = from;
+    for (Extent piece : pieces) {
+      addHole(all, at, piece.getChunkOffset());
+      all.add(piece);
+      at = piece.getChunkOffset() + piece.getLength();
+    }
+    addHole(all, at, to);
+    return all;
+  }
+
+  private static void addHole(List<Extent> extents, int from, int to) {
+    if (from < to) {
+      extents.add(Extent.newBuilder().setChunkOffset(from).setLength(to - from).build());
+    }
+  }
+
+  /** Whether two extents refer to the same stored bytes where they overlap. */
+  public static boolean hasSameData(Extent a, Extent b) {
+    return a.getSlice() == b.getSlice()
+        && (a.getSlice() == 0
+            || a.getSliceOffset() - a.getChunkOffset() == b.getSliceOffset() - b.getChunkOffset());
+  }
+
+  /** Whether all of an extent or hole is visible. */
+  public boolean shows(Extent extent) {
+    return withHoles(extent.getChunkOffset(), extent.getChunkOffset() + extent.getLength()).stream()
+        .allMatch(piece -> hasSameData(extent, piece));
   }
 
   /** Returns all visible extents: the shortest list that yields the same contents. */

@@ -2,11 +2,13 @@ package io.curvefs.metaserver.gc;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
 import io.curvefs.id.SliceId;
 import io.curvefs.metaserver.group.InlineUploadQueue;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.hold.BackupSliceFilter;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
 import io.curvefs.metaserver.state.SharedSliceIndex;
 import io.curvefs.metaserver.store.HoldKeys;
 import io.curvefs.metaserver.store.RowKeys;
@@ -150,7 +152,10 @@ final class GarbageCollector {
       Row row = garbage.get(taken);
       ObjectFacts facts =
           round.with(Fact.COMPACTION_UNSETTLED, !isCollectable(group, leadership, row));
-      if (!isFinalKeep(facts)) {
+      FileKey file =
+          new FileKey(fileSystem.getId(), new InodeId(RowKeys.garbageInodeOf(row.key())));
+      if (!isFinalKeep(facts)
+          && !leadership.mergeGrace().keeps(file, RowKeys.garbageNumberOf(row.key()))) {
         GarbageBatch step = step(group, row, facts, budget, sharedUpTo);
         budget -= step.cost;
         steps.add(step);

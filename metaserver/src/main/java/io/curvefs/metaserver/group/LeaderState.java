@@ -9,6 +9,7 @@ import io.curvefs.metaserver.session.InodeChange;
 import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.session.KernelNameDeadlines;
 import io.curvefs.metaserver.session.LeasePeriods;
+import io.curvefs.metaserver.session.MergeGrace;
 import io.curvefs.metaserver.session.RecallCounters;
 import io.curvefs.metaserver.session.RecentChanges;
 import io.curvefs.metaserver.session.RecentRefusals;
@@ -66,6 +67,7 @@ public final class LeaderState {
   private final MappedFileRecalls mappedFiles;
   private final ChangeNotices notices;
   private final RecentChanges recentChanges = new RecentChanges();
+  private final MergeGrace mergeGrace;
   private final UploadWaiters uploadWaiters = new UploadWaiters();
   private final UploadRequests uploadRequests;
   private final InodeVersionReader versions;
@@ -154,6 +156,7 @@ public final class LeaderState {
             recalls);
     this.mappedFiles = new MappedFileRecalls(term, rows, leases, scheduler);
     this.notices = new ChangeNotices(term, periods.metadata(), opens, scheduler::nanoTime, recalls);
+    this.mergeGrace = new MergeGrace(opens, scheduler::nanoTime);
     this.versions = new InodeVersionReader(rows, leases);
     for (RowView.Row row : rows.scan(RowKeys.prepared(), null, Integer.MAX_VALUE)) {
       PreparedTransaction part = row.parse(PreparedTransaction.parser());
@@ -223,6 +226,10 @@ public final class LeaderState {
 
   public MappedFileRecalls mappedFiles() {
     return mappedFiles;
+  }
+
+  public MergeGrace mergeGrace() {
+    return mergeGrace;
   }
 
   public ChangeNotices notices() {

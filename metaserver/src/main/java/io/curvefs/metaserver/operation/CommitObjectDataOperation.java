@@ -4,6 +4,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.state.JournalCommitWatermarks;
+import io.curvefs.proto.Chunk;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Effect;
@@ -12,7 +13,9 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.VisibleExtents;
 import io.curvefs.slice.WriteOrder;
+import java.util.List;
 
 /**
  * Commits data uploaded to the object store, making it part of its file. This completes write(2) at
@@ -57,8 +60,9 @@ final class CommitObjectDataOperation {
           commit.getInlineBlocksList(),
           commit.getChunksList().stream().map(ChunkExtents::getExtentsList).toList());
     }
+    requireExpected(commit, inode, context);
     CommitExtents.Builder planned =
-        commit.toBuilder().clearIfVersion().setOrdered(context.ordersWrites(inode));
+        commit.toBuilder().clearIfVersion().clearExpected().setOrdered(context.ordersWrites(inode));
     for (ChunkExtents.Builder chunk : planned.getChunksBuilderList()) {
       resolveOrigins(chunk, session);
     }
@@ -68,9 +72,29 @@ final class CommitObjectDataOperation {
     if (context.undoesLaterChange(inode, planned.build())) {
       throw new ErrorCodeException(ErrorCode.CHANGED);
     }
-    return commit.hasIfVersion()
+    return commit.hasIfVersion() || commit.hasExpected()
         ? unlessChanged(inode, planned)
         : MutationPlan.of(id, Effect.newBuilder().setCommitExtents(planned));
+  }
+
+  /** A retry that has come this far at another version was applied before, and changes nothing. */
+  private static void requireExpected(
+      CommitExtents commit, Inode file, MutationPlanningContext context) throws ErrorCodeException {
+    if (commit.getExpected().getVersion() == file.getDataVersion()
+        || (commit.getRepeated() && commit.getKnownVersion() != file.getDataVersion())) {
+      return;
+    }
+    for (ChunkExtents expected : commit.getExpected().getChunksList()) {
+      Chunk chunk = context.chunk(file, expected.getIndex());
+      VisibleExtents visible =
+          VisibleExtents.of(chunk == null ? List.of() : chunk.getExtentsList());
+      for (Extent extent : expected.getExtentsList()) {
+        check(extent);
+        if (!visible.shows(extent)) {
+          throw new ErrorCodeException(ErrorCode.OVERWRITTEN);
+        }
+      }
+    }
   }
 
   /** Plans a commit that applies only to the data version that it was planned on. */

@@ -5,10 +5,12 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.session.ChangeNotices;
 import io.curvefs.metaserver.session.NoticeBuilder;
 import io.curvefs.metaserver.session.RecentChanges.Verdict;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
 import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.proto.ChangeNotice;
 import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.Inode;
@@ -22,9 +24,12 @@ import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.slice.ContentChanges;
 import io.curvefs.slice.FileSpans;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.LongFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -51,8 +56,15 @@ final class ChangeNoticeService {
   }
 
   /** Returns the argument for {@link #afterChange}. Call it just before the proposal. */
-  static @Nullable Inode beforeChange(MetadataRaftGroup group, MutateRequest request) {
+  static @Nullable Inode beforeChange(
+      MetadataRaftGroup group, LeaderState leadership, MutateRequest request) {
     FileKey file = changedFile(request);
+    if (file != null
+        && request.getCommit().hasExpected()
+        && leadership.opens().isOpenByOthers(file, sessionOf(request.getTarget()))) {
+      byte[] applied = Objects.requireNonNull(group.rows().get(RowKeys.appliedIndex()));
+      leadership.mergeGrace().beforeOverwrite(file, ByteBuffer.wrap(applied).getLong());
+    }
     return file == null
         ? null
         : new NamespaceRows(group.rows(), file.fileSystem()).inode(file.inode());
@@ -152,11 +164,22 @@ final class ChangeNoticeService {
               });
     }
     long number = leadership.notices().inThisTerm(request.getGetInodes().getAwaitedNotice());
-    return hold(
-            group, leadership.notices().awaitSettled(file, sessionOf(request.getTarget()), number))
+    ChangeNotices notices = leadership.notices();
+    SessionId writer = sessionOf(request.getTarget());
+    LongFunction<CompletableFuture<Long>> settle =
+        awaited ->
+            awaited == 0
+                ? CompletableFuture.completedFuture(0L)
+                : hold(group, notices.awaitSettled(file, writer, awaited))
+                    .thenApply(isSettled -> isSettled ? 0 : awaited);
+    return settle
+        .apply(number)
         .thenCompose(
-            isSettled ->
-                group.barrier(leadership).thenApply(passed -> repeat(isSettled ? 0 : number)));
+            left ->
+                left != 0
+                    ? CompletableFuture.completedFuture(left)
+                    : settle.apply(notices.onSynced(file, writer, number)))
+        .thenCompose(left -> group.barrier(leadership).thenApply(passed -> repeat(left)));
   }
 
   private static CompletableFuture<Boolean> hold(

@@ -17,7 +17,7 @@ import java.util.concurrent.CompletableFuture;
  * Thread-safe.
  */
 final class MutationQueue {
-  /** For an append, the parent is the file and the name is empty. */
+  /** For an append or another conditional commit, the parent is the file and the name is empty. */
   private record Name(int fileSystem, long parent, ByteString name) {}
 
   /** The end of the last mutation that is queued for each name. */
@@ -70,7 +70,7 @@ final class MutationQueue {
       case RENAME_TO_NEW -> namesOf(fs, request.getRenameToNew());
       case EXCHANGE -> namesOf(fs, request.getExchange());
       case COMMIT ->
-          request.getCommit().getAppend()
+          request.getCommit().getAppend() || request.getCommit().hasExpected()
               ? List.of(new Name(fs, request.getCommit().getInode(), ByteString.EMPTY))
               : List.of();
       default -> List.of(); // any mutation is correct without queueing

@@ -221,7 +221,7 @@ record MutationService(
           .removedNames()
           .add(session, fileSystem, effects(plan), request.getRemovedNamesMillis());
       SessionOpenInodeTracker.FileKey created = openBeforeOthersSeeIt(leadership, plan);
-      plannedOn = ChangeNoticeService.beforeChange(group, request);
+      plannedOn = ChangeNoticeService.beforeChange(group, leadership, request);
       return group
           .propose(
               leadership,

@@ -15,6 +15,7 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
@@ -46,6 +47,9 @@ public final class ChangeNotices {
   private static final class ChangedFile {
     final Map<SessionId, Debt> debts = new HashMap<>();
     final List<Waiter> waiters = new ArrayList<>(0);
+
+    /** The number of the last notice of a sync; 0 if there is none. */
+    long syncNumber;
   }
 
   private final SessionOpenInodeTracker opens;
@@ -236,6 +240,44 @@ public final class ChangeNotices {
     if (watcher != null) {
       watcher.narrowed.remove(file);
     }
+  }
+
+  /**
+   * Notifies the sessions that have asked for it of a writer's sync, whose changes are settled.
+   * Those that still owe an acknowledgement count as having asked.
+   *
+   * @return the number that the writer must wait for too, or 0
+   */
+  public long onSynced(FileKey file, SessionId writer, long settled) {
+    Map<SessionId, Long> others = opens.opensByOthers(file, writer);
+    ChangeNotice notice =
+        ChangeNotice.newBuilder().setInode(file.inode().value()).setSynced(true).build();
+    List<CompletableFuture<@Nullable Void>> woken = new ArrayList<>();
+    long awaited;
+    synchronized (this) {
+      long number = ++lastNumber;
+      for (SessionId session : others.keySet()) {
+        Watcher watcher = watchers.get(session);
+        if (watcher != null && (watcher.takeSyncRequest(file) || owes(session, file, settled))) {
+          queue(session, watcher, file, notice, number);
+          Objects.requireNonNull(files.get(file)).syncNumber = number;
+          woken.add(watcher.woken);
+        }
+      }
+      ChangedFile changed = files.get(file);
+      // The notice of another writer's sync may have used up a request.
+      awaited = changed == null || changed.syncNumber <= settled ? 0 : changed.syncNumber;
+    }
+    counters.notices.add(woken.size());
+    woken.forEach(poll -> poll.complete(null));
+    return awaited;
+  }
+
+  @GuardedBy("this")
+  private boolean owes(SessionId session, FileKey file, long number) {
+    ChangedFile changed = files.get(file);
+    Debt debt = changed == null ? null : changed.debts.get(session);
+    return debt != null && debt.first <= number;
   }
 
   /** Returns a change's number if it is of this term, and otherwise one that covers all so far. */

@@ -48,6 +48,16 @@ final class Watcher {
     return watch != null && watch.getOpenNumber() == openNumber ? watch : EVERYTHING;
   }
 
+  /** Returns whether the session wants a notice of the file's next sync, and ends that request. */
+  boolean takeSyncRequest(FileKey file) {
+    Watch watch = narrowed.get(file);
+    if (watch == null || !watch.getSync()) {
+      return false;
+    }
+    narrowed.put(file, watch.toBuilder().clearSync().build());
+    return true;
+  }
+
   void add(FileKey file, ChangeNotice notice) {
     queued.merge(file, notice, ContentChanges::merge);
   }

@@ -350,6 +350,10 @@ public final class RowKeys {
     return ByteBuffer.wrap(garbageKey).getLong(1 + 4 + 8);
   }
 
+  public static long garbageInodeOf(byte[] garbageKey) {
+    return ByteBuffer.wrap(garbageKey).getLong(1 + 4);
+  }
+
   /** Prefix of the garbage of one inode. */
   public static byte[] garbageOf(int fileSystem, long inode) {
     return key(GARBAGE, fileSystem, inode, 0).array();

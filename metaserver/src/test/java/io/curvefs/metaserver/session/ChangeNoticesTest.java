@@ -64,6 +64,32 @@ class ChangeNoticesTest {
   }
 
   @Test
+  void a_sync_is_announced_once_to_a_session_that_has_asked_for_it() {
+    long change = overwrite(FILE, 0, 10);
+    KeepOpenReply first = poll(0);
+    acknowledge(of(first).setWatch(Watch.newBuilder().setOpenNumber(OPEN).setSync(true)));
+
+    long sync = notices.onSynced(FILE, WRITER, change);
+    assertThat(notices.onSynced(FILE, new SessionId(9), change)).isEqualTo(sync);
+    CompletableFuture<Boolean> settled = settled(sync);
+    KeepOpenReply second = poll(first.getNoticeNumber());
+    assertThat(second.getNoticesList()).singleElement().matches(ChangeNotice::getSynced);
+    assertThat(settled).isNotDone();
+    acknowledge(of(second));
+    assertThat(settled).isDone();
+    assertThat(notices.onSynced(FILE, WRITER, change)).isZero();
+  }
+
+  @Test
+  void a_sync_is_not_announced_to_a_mere_reader() {
+    long change = overwrite(FILE, 0, 10);
+    KeepOpenReply reply = poll(0);
+    acknowledge(of(reply).setWatch(Watch.newBuilder().setOpenNumber(OPEN)));
+    assertThat(notices.onSynced(FILE, WRITER, change)).isZero();
+    assertThat(poll(reply.getNoticeNumber()).getNoticesList()).isEmpty();
+  }
+
+  @Test
   void a_change_wakes_the_poll_and_is_settled_by_its_acknowledgement() {
     CompletableFuture<Void> woken = new CompletableFuture<>();
     notices.onPoll(READER, 0, woken);

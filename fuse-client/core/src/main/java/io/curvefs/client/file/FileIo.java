@@ -85,13 +85,14 @@ public interface FileIo extends FileAttributeView {
    */
   void write(long offset, ByteBuffer src, long failuresSeen) throws IOException;
 
-  /**
-   * Like {@link #write}, for pages of a mapping. If another mount changes the file before they are
-   * committed, an implementation should commit only the changed bytes.
-   */
-  default void writePages(ByteBuffer src, PageChanges changes, long failuresSeen)
+  /** Like {@link #write}, for data that is merged if {@link ServedData#isTracked}. */
+  default void write(long offset, ByteBuffer src, WriteKind kind, long failuresSeen)
       throws IOException {
-    write(changes.offset(), src, failuresSeen);
+    write(offset, src, failuresSeen);
+  }
+
+  default ServedData served() {
+    return ServedData.NONE;
   }
 
   /**

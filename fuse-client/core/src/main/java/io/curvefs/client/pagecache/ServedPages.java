@@ -5,7 +5,6 @@ import static io.curvefs.client.pagecache.PageSummary.PAGE_BYTES;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.file.DirtyRanges;
 import io.curvefs.client.file.DirtyRanges.DirtyRange;
-import io.curvefs.client.file.PageChanges;
 import io.curvefs.id.InodeId;
 import java.nio.ByteBuffer;
 import java.util.LinkedHashSet;
@@ -21,7 +20,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Keeps a {@link PageSummary} of each page that the kernel has of a file that may be mapped. When
- * the kernel writes a page back, the summary shows which bytes a program has changed. Thread-safe.
+ * the kernel writes a page back, the summary shows which bytes a program has changed. It serves the
+ * files whose commits merge nothing: those on volumes or with a write-back journal. Thread-safe.
  *
  * <p>Invariant: <b>a page's summary describes the kernel's copy, apart from writes through
  * mappings.</b> Every other change of that copy, such as a write(2), removes the summary. A page
@@ -97,7 +97,7 @@ public final class ServedPages {
   }
 
   /** The pages of one file. Offsets of pages must be aligned; buffers keep their positions. */
-  public final class ServedFile implements PageChanges.Origin {
+  public final class ServedFile {
     private final InodeId inode;
     private final AtomicBoolean hasWarned = new AtomicBoolean();
 
@@ -176,7 +176,7 @@ public final class ServedPages {
     }
 
     /** Compares pages that the kernel is writing back with their summaries. */
-    public PageChanges changes(long offset, ByteBuffer pages) {
+    public DirtyRanges changes(long offset, ByteBuffer pages) {
       isWritten = true;
       warnIfConflicting();
       long[] @Nullable [] summaries = new long[pageCount(pages.remaining())][];
@@ -201,10 +201,9 @@ public final class ServedPages {
           end = from + change.length();
         }
       }
-      return new PageChanges(offset, ranges, this);
+      return ranges;
     }
 
-    @Override
     public synchronized long version() {
       return version;
     }
@@ -227,13 +226,11 @@ public final class ServedPages {
       return isWritten;
     }
 
-    @Override
     public boolean isShared() {
       return isShared;
     }
 
-    @Override
-    public void markShared() {
+    void markShared() {
       isShared = true;
       isChangedElsewhere = true;
       warnIfConflicting();

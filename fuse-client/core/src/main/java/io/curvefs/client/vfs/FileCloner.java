@@ -11,6 +11,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.ReadReply;
+import io.curvefs.slice.FileSpans;
 import java.io.IOException;
 import java.util.function.Predicate;
 
@@ -91,6 +92,7 @@ public final class FileCloner {
             files.pageCache.changedLocally(
                 copy.inode(), after.previousDataVersion(), after.dataVersion());
             copy.changed();
+            copy.served().onReplaced(FileSpans.of(offset, after.length()), after.dataVersion());
           }
         };
     return new RangeCloner(namespace, meta).copy(original, destination, offset, bytesMax, mayShare);

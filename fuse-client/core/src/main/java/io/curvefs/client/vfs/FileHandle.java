@@ -4,6 +4,7 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.IoAction;
 import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.file.ReadPatternTracker;
+import io.curvefs.client.file.WriteKind;
 import io.curvefs.client.pagecache.CachedHandle;
 import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.state.FileHandleRecord;
@@ -140,7 +141,12 @@ final class FileHandle {
   }
 
   void write(long offset, ByteBuffer src) throws IOException {
-    overwrite(offset, offset + src.remaining(), () -> data.write(offset, src, failuresAtOpen));
+    write(offset, src, WriteKind.PLAIN);
+  }
+
+  void write(long offset, ByteBuffer src, WriteKind kind) throws IOException {
+    overwrite(
+        offset, offset + src.remaining(), () -> data.write(offset, src, kind, failuresAtOpen));
   }
 
   /** Runs a write that does not come from a mapping. */

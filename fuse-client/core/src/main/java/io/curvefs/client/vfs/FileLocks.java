@@ -153,6 +153,7 @@ public final class FileLocks implements AutoCloseable {
   }
 
   private void refresh(Attributes now) {
+    files.remoteChanges.onLocked(now);
     if (!files.pageCache.versions().isCurrent(now)) {
       Optional.ofNullable(files.find(now.id())).ifPresent(FileIo::changed);
       files.pageCache.invalidate(now);

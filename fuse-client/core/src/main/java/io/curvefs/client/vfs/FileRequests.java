@@ -10,6 +10,7 @@ import static io.curvefs.client.vfs.OpenFlags.WRITE_ONLY;
 
 import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.file.AppendPart;
+import io.curvefs.client.file.WriteKind;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.pagecache.CacheValidity;
@@ -295,7 +296,21 @@ public final class FileRequests {
       long at = vfs.writes().append(write.handle, src, part);
       return new Written(at, bytes - src.remaining());
     }
-    return new Written(write.offset, vfs.writes().write(write.handle, write.offset, src));
+    long at = write.offset;
+    if (!mayRepeatServedData(write, handle)) {
+      return new Written(at, vfs.writes().write(write.handle, at, src));
+    }
+    int bytes = vfs.writes().write(write.handle, at, src, WriteKind.REWRITE);
+    files.remoteChanges.afterRewrite(write.inode, at, at + bytes);
+    return new Written(at, bytes);
+  }
+
+  /** Reads from the kernel's cache are not seen, so any descriptor that can read may have. */
+  private boolean mayRepeatServedData(Io write, CachedHandle handle) {
+    return write.usesPageCache
+        && !write.has(APPEND)
+        && handle.isMappable()
+        && files.remoteChanges.isFollowed(write.inode);
   }
 
   /** Serves close(2). */

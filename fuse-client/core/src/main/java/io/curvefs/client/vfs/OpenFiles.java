@@ -160,6 +160,9 @@ final class OpenFiles {
     CachedHandle cached;
     synchronized (stripes.of(file.data.inode())) {
       cached = pageCache.open(file.data.inode(), opened, saved);
+      if (opened == null && cached.isMappable()) {
+        file.data.served().start(false);
+      }
     }
     return new FileHandle(
         file,
@@ -176,6 +179,11 @@ final class OpenFiles {
   void allowMapping(FileHandle open) {
     synchronized (stripes.of(open.data.inode())) {
       pageCache.allowMapping(open.cached);
+      InodeId inode = open.data.inode();
+      open.data.served().start(pageCache.versions().mayHavePages(inode));
+      if (open.data.served().isTracked()) {
+        pageCache.onOverwritten(inode, 0, Long.MAX_VALUE); // the summaries would become stale
+      }
     }
   }
 
@@ -416,6 +424,7 @@ final class OpenFiles {
         isUnmapped = pageCache.release(released.cached);
         if (isUnmapped) {
           meta.mappedFiles().remove(inode);
+          shared.data.served().stop();
         }
         last = --shared.handles == 0;
         if (last) {

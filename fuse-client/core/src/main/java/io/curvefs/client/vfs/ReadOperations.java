@@ -136,7 +136,7 @@ public final class ReadOperations {
     FileHandle open = files.get(handle);
     ServedPages.ServedFile served = files.served(open);
     int count = read(handle, offset, dst);
-    if (served != null) {
+    if (served != null && !open.data.served().isTracked()) {
       served.record(offset, dst.slice(dst.position() - count, count), count + dst.remaining());
     }
     if (dst.hasRemaining()) {

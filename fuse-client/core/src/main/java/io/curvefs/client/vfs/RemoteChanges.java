@@ -1,6 +1,7 @@
 package io.curvefs.client.vfs;
 
 import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.ServedData;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.FileWatch;
@@ -11,6 +12,7 @@ import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChangeNotice;
+import io.curvefs.proto.FileSpan;
 import io.curvefs.slice.FileSpans;
 import java.io.IOException;
 import java.time.Duration;
@@ -60,11 +62,69 @@ final class RemoteChanges {
   }
 
   private CompletableFuture<?> onNotice(ChangeNotice notice, boolean isLate) {
-    namespace.cacheIfNewer(Attributes.of(notice.getFile()));
+    Attributes now = Attributes.of(notice.getFile());
+    namespace.cacheIfNewer(now);
+    ServedData served = servedData(now.id());
+    long version = now.dataVersion();
+    notice.getOverwrittenList().forEach(span -> served.onChangedElsewhere(span, version, true));
+    served.onChangedElsewhere(notice.getGrown(), version, false);
+    if (notice.getUnknown()) {
+      served.onChangedElsewhere(FileSpans.ALL, version, false);
+    }
+    boolean mayBeShorter = notice.getUnknown() || notice.getTruncated();
+    boolean isSynced = notice.getSynced() || isLate || mayBeShorter || !served.isTracked();
+    if (isSynced) {
+      served.onSyncedElsewhere();
+    }
+    if (mayBeShorter) {
+      served.onEndsAt(now.lengthWithPending(), version);
+    }
+    FileWatch watch = watches.watchOf(now.id());
+    if (watch != null) {
+      watch.setWantsSync(!isSynced);
+    }
     return notices.add(notice, isLate);
   }
 
+  private ServedData servedData(InodeId inode) {
+    FileIo data = files.find(inode);
+    return data == null ? ServedData.NONE : data.served();
+  }
+
   // ---- requests ----
+
+  /** Whether this mount knows of every sync of another host in the range that it watches. */
+  boolean isFollowed(InodeId inode) {
+    return watches.watchOf(inode) != null && !isBehind(inode);
+  }
+
+  /** Drops the pages of a write that may repeat bytes which another host has changed already. */
+  void afterRewrite(InodeId inode, long begin, long end) {
+    if (servedData(inode).isOvertaken(begin, end)) {
+      ChangeNotice.Builder drop = notice(inode).addOverwritten(FileSpans.of(begin, end));
+      var unused = notices.add(drop.build(), false);
+    }
+  }
+
+  /** Records a lock, which orders later writes after changes whose notices are still to come. */
+  void onLocked(Attributes now) {
+    ServedData served = servedData(now.id());
+    served.onChangedElsewhere(FileSpans.ALL, now.dataVersion(), false);
+    served.onSyncedElsewhere();
+  }
+
+  /** Fetches the inode of a file that may have changed outside its former watch. */
+  private void catchUp(InodeId inode, FileWatch watch) throws ErrorCodeException {
+    FileSpan watched = watch.unbrokenSpan();
+    Attributes now = namespace.freshAttributes(inode);
+    pending.show(now);
+    ServedData served = servedData(inode);
+    long version = now.dataVersion();
+    long end = now.lengthWithPending();
+    served.onChangedElsewhere(FileSpans.of(0, watched.getBegin()), version, false);
+    served.onChangedElsewhere(FileSpans.of(watched.getEnd(), end), version, false);
+    served.onSyncedElsewhere();
+  }
 
   /** Records a program's handle, before the reply to its open. */
   void onOpened(FileHandle open, boolean keepsPages) throws ErrorCodeException {
@@ -87,7 +147,7 @@ final class RemoteChanges {
           watch,
           widening,
           () -> {
-            fetch(inode);
+            catchUp(inode, watch);
             cache.kernel().runIdle(() -> apply(notice(inode).setUnknown(true).build()));
           });
     }
@@ -122,7 +182,7 @@ final class RemoteChanges {
     FileWatch watch = watches.watchOf(inode);
     long widening = watch == null ? FileWatch.COVERED : watch.addWriterInPlace();
     if (watch != null && widening != FileWatch.COVERED) {
-      watches.widen(inode, watch, widening, () -> fetch(inode));
+      watches.widen(inode, watch, widening, () -> catchUp(inode, watch));
       cache.dropPagesBriefly(inode);
     }
     access.setAccess(!access.mayRead(), /* appends= */ false);
@@ -141,7 +201,7 @@ final class RemoteChanges {
       throws ErrorCodeException {
     long widening = watch.use(begin, end);
     if (widening != FileWatch.COVERED) {
-      watches.widen(inode, watch, widening, () -> fetch(inode));
+      watches.widen(inode, watch, widening, () -> catchUp(inode, watch));
     }
     return widening != FileWatch.COVERED;
   }
@@ -243,6 +303,7 @@ final class RemoteChanges {
       log.debug("cannot get the changed attributes of inode {}: {}", inode, e.getMessage());
       cache.dropPages(inode);
     }
+    data.served().mergeSoon();
     FileWatch watch = watches.watchOf(inode);
     if (watch != null
         && watch.isRead()
@@ -282,7 +343,7 @@ final class RemoteChanges {
     }
   }
 
-  /** Until their commit reduces them to their changes, such pages hide the other host's bytes. */
+  /** Until their commit, such pages hide the other host's bytes. */
   private static void commitWholePages(FileIo data) {
     try {
       data.flush();

@@ -2,9 +2,10 @@ package io.curvefs.client.vfs;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.file.AppendPart;
+import io.curvefs.client.file.DirtyRanges;
 import io.curvefs.client.file.DirtyRanges.DirtyRange;
 import io.curvefs.client.file.FileIo;
-import io.curvefs.client.file.PageChanges;
+import io.curvefs.client.file.WriteKind;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.pagecache.ServedPages;
@@ -52,9 +53,13 @@ public final class WriteOperations {
    * write(2) specifies; otherwise the file would contain data from a failed write.
    */
   public int write(long handle, long offset, ByteBuffer src) throws IOException {
+    return write(handle, offset, src, WriteKind.PLAIN);
+  }
+
+  int write(long handle, long offset, ByteBuffer src, WriteKind kind) throws IOException {
     int wanted = src.remaining();
     try {
-      writeFully(handle, offset, src);
+      writeFully(handle, offset, src, kind);
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOSPC || src.remaining() == wanted) {
         throw e;
@@ -99,22 +104,25 @@ public final class WriteOperations {
     }
   }
 
-  /** Writes whole pages, or only their changes if another mount writes to the file too. */
+  /**
+   * Writes whole pages. Unless their commit merges them, it writes only their changes once another
+   * mount writes to the file too.
+   */
   private void writeChanges(FileHandle open, long offset, ByteBuffer pages) throws IOException {
     ServedPages.ServedFile served = files.served(open);
-    if (served == null) {
-      open.write(offset, pages);
+    if (served == null || open.data.served().isTracked()) {
+      open.write(offset, pages, WriteKind.MAPPED);
       return;
     }
-    PageChanges changes = served.changes(offset, pages);
+    DirtyRanges changes = served.changes(offset, pages);
     open.write(
         offset + pages.remaining(),
         () -> {
           if (!served.isShared()) {
-            open.data.writePages(pages.slice(), changes, open.failuresAtOpen);
+            open.data.write(offset, pages.slice(), open.failuresAtOpen);
             return;
           }
-          for (DirtyRange range : changes.ranges().all()) {
+          for (DirtyRange range : changes.all()) {
             ByteBuffer part = pages.slice(pages.position() + range.from(), range.length());
             open.data.write(offset + range.from(), part, open.failuresAtOpen);
           }
@@ -133,10 +141,15 @@ public final class WriteOperations {
 
   /** Writes all data, or fails if only part of it fits. */
   public void writeFully(long handle, long offset, ByteBuffer src) throws IOException {
+    writeFully(handle, offset, src, WriteKind.PLAIN);
+  }
+
+  private void writeFully(long handle, long offset, ByteBuffer src, WriteKind kind)
+      throws IOException {
     pending.awaitRequired(files.get(handle).data.inode()); // or its upload would overwrite this
     FileHandle open = toWrite(handle, offset + src.remaining());
     locks.lmdb().beforeWrite(open.data, offset, src);
-    open.write(offset, src);
+    open.write(offset, src, kind);
   }
 
   private FileHandle toWrite(long handle, long end) throws IOException {

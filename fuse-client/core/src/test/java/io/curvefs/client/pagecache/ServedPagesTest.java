@@ -23,7 +23,7 @@ class ServedPagesTest {
   private final ServedPages.ServedFile file = new ServedPages(16 << 10).new ServedFile(FILE, 5);
 
   private List<DirtyRange> changes(long offset, byte[] pages) {
-    return file.changes(offset, ByteBuffer.wrap(pages)).ranges().all();
+    return file.changes(offset, ByteBuffer.wrap(pages)).all();
   }
 
   @Test

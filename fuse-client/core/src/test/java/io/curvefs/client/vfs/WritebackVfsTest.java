@@ -3,27 +3,18 @@ package io.curvefs.client.vfs;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.client.file.DirtyRanges;
-import io.curvefs.client.file.FileIo;
-import io.curvefs.client.file.PageChanges;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.pagecache.CachedHandle;
-import io.curvefs.client.pagecache.Kernel;
-import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
 import io.curvefs.proto.Timestamp;
-import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.testing.TestSeed;
 import java.io.IOException;
-import java.lang.ref.WeakReference;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
-import java.util.Objects;
 import java.util.Random;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
@@ -78,35 +69,6 @@ class WritebackVfsTest extends WritebackFixture {
   }
 
   /** They can take a quarter of a block's size, and the journal is far larger than the heap. */
-  @Test
-  void the_changed_ranges_of_journaled_pages_do_not_stay_in_the_heap() throws Exception {
-    shut();
-    InodeId inode = write("mapped", new byte[1]);
-    FileIo file = mount.data.open(inode);
-    WeakReference<PageChanges.Origin> origin = writeUnchangedPage(file);
-    file.flush();
-    awaitThat(
-        "the journaled block refers to no changes",
-        () -> {
-          System.gc();
-          return origin.refersTo(null);
-        });
-    mount.data.close(file);
-    awaitUploaded();
-    assertThat(read(other, inode)).hasSize(4096);
-  }
-
-  private static WeakReference<PageChanges.Origin> writeUnchangedPage(FileIo file)
-      throws IOException {
-    PageCache cache = new PageCache(Kernel.NONE, Scheduler.SYSTEM, 100);
-    CachedHandle handle = cache.open(file.inode(), null, null);
-    cache.allowMapping(handle);
-    PageChanges.Origin origin = Objects.requireNonNull(handle.served());
-    PageChanges changes = new PageChanges(0, new DirtyRanges(), origin);
-    file.writePages(ByteBuffer.allocate(4096), changes, file.failures());
-    return new WeakReference<>(origin);
-  }
-
   @Test
   void processes_that_close_a_new_file_together_bring_its_attributes_once() throws Exception {
     for (int round = 0; round < 20; round++) {

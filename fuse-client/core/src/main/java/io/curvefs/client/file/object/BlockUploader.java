@@ -3,7 +3,6 @@ package io.curvefs.client.file.object;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagedBytes;
-import io.curvefs.client.file.PageChanges;
 import io.curvefs.client.file.StrandedWrites;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
@@ -35,10 +34,8 @@ import org.slf4j.LoggerFactory;
  * <p>The data of an inline block is sent in its commit. The mount uploads such a block only if the
  * metaserver declines the data.
  *
- * <p>The kernel writes back whole pages of a mapped file, even if a program has changed only a few
- * bytes. Whole pages are committed only on condition that no other mount has changed the file,
- * because their unchanged bytes could overwrite that change. If the condition fails, the same
- * objects are committed with extents that cover only the changed bytes.
+ * <p>A write may repeat data that this host was served, as a mapped page does. Its commit expects
+ * that data in the file, and is otherwise redone by {@link CommitMerger}.
  */
 public final class BlockUploader implements BlockSink {
   private static final Logger log = LoggerFactory.getLogger(BlockUploader.class);
@@ -214,7 +211,7 @@ public final class BlockUploader implements BlockSink {
     try {
       after = sendCommit(commit, session);
     } catch (ErrorCodeException e) {
-      return handleRefusal(turn, session, e);
+      return handleRefusal(turn, e);
     } catch (AppendCopier.CopyFailedException e) {
       planner.commitPostponed(turn, e);
       return false;
@@ -267,6 +264,8 @@ public final class BlockUploader implements BlockSink {
 
   private Attributes sendCommit(PendingCommit commit, @Nullable SessionId session)
       throws ErrorCodeException, AppendCopier.CopyFailedException {
+    CommitMerger merger = new CommitMerger(store, inode, state.overlay(), commit);
+    merger.requireMergeable();
     for (int attempt = 1; ; attempt++) {
       try {
         return store
@@ -278,14 +277,10 @@ public final class BlockUploader implements BlockSink {
                 store.tails().logs().isContinuedBy(commit.request()),
                 request -> planner.setCondition(request, commit, state.isLate(), session));
       } catch (ErrorCodeException e) {
-        if (e.errorCode() != ErrorCode.SPANS_CHUNKS) {
-          throw e;
-        }
-        new AppendCopier(store, inode).addCopies(commit, attempt);
-      } finally {
-        if (commit.condition() != null) {
-          // The flag was set only to make the commit conditional; see PendingCommit.of.
-          commit.request().setRepeated(false);
+        switch (e.errorCode()) {
+          case SPANS_CHUNKS -> new AppendCopier(store, inode).addCopies(commit, attempt);
+          case OVERWRITTEN -> merger.merge();
+          default -> throw e;
         }
       }
     }
@@ -295,17 +290,9 @@ public final class BlockUploader implements BlockSink {
    * Handles a commit that has failed with an error code. Returns true if the blocks were then
    * committed by an immediate second attempt.
    */
-  private boolean handleRefusal(
-      CommitOrder.Turn<PendingCommit> turn, @Nullable SessionId session, ErrorCodeException refused)
+  private boolean handleRefusal(CommitOrder.Turn<PendingCommit> turn, ErrorCodeException refused)
       throws ErrorCodeException {
     PendingCommit commit = turn.content();
-    PageChanges.Origin condition = commit.condition();
-    // CHANGED proves that the condition failed only if the session is still the same. In a new
-    // session, it may be the response to a retry whose first attempt was applied.
-    if (condition != null && refused.errorCode() == ErrorCode.CHANGED && isCurrent(session)) {
-      planner.commitOutdated(turn, condition);
-      return commitUploaded();
-    }
     if (refused.errorCode() == ErrorCode.CHANGED && commit.request().hasIfVersion()) {
       planner.commitOvertaken(turn);
       return commitUploaded();
@@ -340,14 +327,6 @@ public final class BlockUploader implements BlockSink {
     } catch (ErrorCodeException e) {
       planner.backOff();
       throw e;
-    }
-  }
-
-  private boolean isCurrent(@Nullable SessionId session) {
-    try {
-      return store.meta().session().equals(session);
-    } catch (ErrorCodeException e) {
-      return false;
     }
   }
 

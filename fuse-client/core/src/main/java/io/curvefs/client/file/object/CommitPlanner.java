@@ -2,7 +2,6 @@ package io.curvefs.client.file.object;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.file.DirtyDataRetryPolicy;
-import io.curvefs.client.file.PageChanges;
 import io.curvefs.client.file.StrandedWrites;
 import io.curvefs.client.file.object.CommitOrder.Request;
 import io.curvefs.client.file.object.CommitOrder.Turn;
@@ -224,7 +223,6 @@ final class CommitPlanner {
 
   @GuardedBy("lock")
   private @Nullable PendingCommit newCommit() {
-    overlay.omitUnchanged();
     List<PendingBlock> blocks = pending.committable();
     if (blocks.isEmpty()) {
       return null;
@@ -233,6 +231,7 @@ final class CommitPlanner {
     PendingCommit commit =
         PendingCommit.of(inode, blocks, overlay.attributes.get(), overlay.changes().changed());
     chunks.passGenerationTo(commit.request()::setGeneration);
+    commit.bases().condition(overlay.served).ifPresent(commit.request()::setExpected);
     return commit;
   }
 
@@ -262,6 +261,7 @@ final class CommitPlanner {
         chunks.committed(after, commit.request().getChunksList());
       }
       file.onCommitted(after);
+      overlay.served.onCommitted(commit.blocks(), after);
       if (commit.request().getRepeated()) {
         // If the first attempt was applied, newer extents may already hide these ones.
         chunks.invalidate();
@@ -273,17 +273,6 @@ final class CommitPlanner {
       overlay.committed(commit, after, hasMoved);
       file.onBlocksRemoved();
       return carried;
-    }
-  }
-
-  /**
-   * Records that a conditional commit of mapped pages was rejected because another mount has
-   * changed the file. The next commit covers only the bytes that were changed here.
-   */
-  void commitOutdated(Turn<PendingCommit> turn, PageChanges.Origin condition) {
-    synchronized (lock) {
-      condition.markShared();
-      turn.close();
     }
   }
 
@@ -316,8 +305,8 @@ final class CommitPlanner {
   }
 
   /**
-   * Records that an append cannot be committed for now: the metaserver requires a copy of a block
-   * that spans two chunks, and {@link AppendCopier} could not make it.
+   * Records that blocks cannot be committed for now: the metaserver requires a copy or a merge, and
+   * {@link AppendCopier} or {@link CommitMerger} could not make it.
    */
   void commitPostponed(Turn<PendingCommit> turn, Throwable cause) {
     PendingCommit commit = turn.content();

@@ -3,7 +3,6 @@ package io.curvefs.client.file.object;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.file.DirtyRanges;
-import io.curvefs.client.file.PageChanges;
 import io.curvefs.proto.BlockPlacement;
 import io.curvefs.slice.ChunkLayout;
 import java.nio.ByteBuffer;
@@ -25,11 +24,8 @@ public final class DirtyBlock {
   private final @Nullable BufferPage[] pages = new BufferPage[BYTES / PagePool.PAGE_BYTES];
   private final DirtyRanges dirty = new DirtyRanges();
 
-  /**
-   * The bytes that programs have actually changed within the written ranges. It is null until pages
-   * of a mapping are written, because only those contain unchanged bytes.
-   */
-  private @Nullable PageChanges changes;
+  /** The bases of the written bytes, by file offset. It is null until one of them has a base. */
+  private @Nullable RangeMap<WriteBase> bases;
 
   private final BlockPlacement placement;
 
@@ -46,37 +42,20 @@ public final class DirtyBlock {
     return placement;
   }
 
-  /**
-   * Records which bytes of a write are actual changes. It must be called before each {@link #put}.
-   *
-   * @param offset the file offset of the data
-   * @param ofPages the changes within mapped pages; null for an ordinary write, which changes all
-   *     its bytes
-   */
-  void trackChanges(long offset, int length, @Nullable PageChanges ofPages) {
-    int from = (int) (offset % BYTES);
-    if (changes == null && ofPages != null) {
-      DirtyRanges earlier = new DirtyRanges();
-      dirty.all().forEach(range -> earlier.add(range.from(), range.to()));
-      changes = new PageChanges(offset - from, earlier, ofPages.origin());
-    }
-    if (changes == null) {
-      return;
-    }
-    if (ofPages == null) {
-      changes.ranges().add(from, from + length);
-      return;
-    }
-    int shift = (int) (ofPages.offset() - changes.offset());
-    for (DirtyRanges.DirtyRange range :
-        ofPages.ranges().within(from - shift, from - shift + length)) {
-      changes.ranges().add(range.from() + shift, range.to() + shift);
+  /** Records the bases of a write, as far as they lie between two file offsets. */
+  void setBases(long begin, long end, List<RangeMap.Part<WriteBase>> parts) {
+    for (RangeMap.Part<WriteBase> part : parts) {
+      if (bases == null && !part.value().equals(WriteBase.NONE)) {
+        bases = new RangeMap<>(WriteBase.NONE);
+      }
+      if (bases != null) {
+        bases.put(Math.max(begin, part.begin()), Math.min(end, part.end()), part.value());
+      }
     }
   }
 
-  /** Returns the changed part of the written ranges, or null if that is all of them. */
-  @Nullable PageChanges pageChanges() {
-    return changes != null && changes.ranges().bytes() < dirty.bytes() ? changes : null;
+  @Nullable RangeMap<WriteBase> bases() {
+    return bases;
   }
 
   /**
@@ -157,7 +136,9 @@ public final class DirtyBlock {
    * ranges to fill a commit.
    */
   boolean isReady() {
-    return (isFull() && !isRewritten) || dirty.count() >= RANGES_MAX;
+    return (isFull() && !isRewritten)
+        || dirty.count() >= RANGES_MAX
+        || (bases != null && bases.size() >= RANGES_MAX);
   }
 
   void markRewritten() {

@@ -5,10 +5,10 @@ import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.DirtyRanges;
-import io.curvefs.client.file.PageChanges;
 import io.curvefs.id.SliceId;
 import io.curvefs.proto.BlockPlacement;
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.AppendPlacement;
 import io.curvefs.slice.ChunkLayout;
@@ -118,7 +118,7 @@ final class DirtyBlocks {
       long offset,
       ByteBuffer src,
       int length,
-      @Nullable PageChanges changes,
+      List<RangeMap.Part<WriteBase>> bases,
       Deque<BufferPage> pages) {
     List<Long> due = new ArrayList<>();
     long end = offset + length;
@@ -127,7 +127,7 @@ final class DirtyBlocks {
       int count = (int) Math.min(end - at, DirtyBlock.BYTES - within);
       DirtyBlock window =
           windows.computeIfAbsent(at - within, start -> new DirtyBlock(BlockPlacement.AT_OFFSET));
-      window.trackChanges(at, count, changes);
+      window.setBases(at, at + count, bases);
       window.put(within, src, count, pages);
       if (sealed.overlaps(at - within, within, within + count)) {
         window.markRewritten();
@@ -355,6 +355,20 @@ final class DirtyBlocks {
     return areAppends() && !withAppends
         ? Map.of()
         : windows.subMap(offset - DirtyBlock.BYTES + 1, end);
+  }
+
+  /** Returns the ranges that were written at fixed offsets. */
+  List<FileSpan> spans() {
+    List<FileSpan> spans = new ArrayList<>();
+    within(0, Long.MAX_VALUE, false)
+        .forEach(
+            (start, window) ->
+                window
+                    .ranges()
+                    .forEach(
+                        range ->
+                            spans.add(FileSpans.of(start + range.from(), start + range.to()))));
+    return spans;
   }
 
   /**

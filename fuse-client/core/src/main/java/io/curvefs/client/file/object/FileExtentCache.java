@@ -109,6 +109,11 @@ public final class FileExtentCache {
     }
   }
 
+  /** Returns the chunks that are cached, or none if they are of another data version. */
+  synchronized Map<Integer, List<Extent>> cachedAt(long version) {
+    return version == dataVersion ? Map.copyOf(cached) : Map.of();
+  }
+
   /**
    * Discards the cached extents if they are older than this data version. Otherwise a read with the
    * length of the newer version would find no extents for the new data, and return zeros.

@@ -10,9 +10,10 @@ import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileWriters;
-import io.curvefs.client.file.PageChanges;
 import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.file.ReadPatternTracker;
+import io.curvefs.client.file.ServedData;
+import io.curvefs.client.file.WriteKind;
 import io.curvefs.client.file.cached.CachedBlockReader;
 import io.curvefs.client.file.cached.MountReadAhead;
 import io.curvefs.client.meta.Attributes;
@@ -25,6 +26,7 @@ import io.curvefs.proto.Extent;
 import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.FileSpans;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -53,6 +55,7 @@ public final class ObjectBackedFileIo implements FileIo {
   private final ObjectFileWriter writer;
   private final ObjectFileReader reader;
   private final ObjectIoContext store;
+  private final ServedDataTracker served;
 
   private final CachedBlockReader blocks;
 
@@ -71,6 +74,7 @@ public final class ObjectBackedFileIo implements FileIo {
     this.uploader = sinks.of(inode, chunks, written);
     this.writer = new ObjectFileWriter(store, inode, written, uploader, chunks);
     this.reader = new ObjectFileReader(store, inode, overlay, chunks, blocks, null);
+    this.served = new ServedDataTracker(store, inode, chunks, written, writer);
   }
 
   @Override
@@ -112,6 +116,9 @@ public final class ObjectBackedFileIo implements FileIo {
   @Override
   public int read(ReadPatternTracker stream, long offset, ByteBuffer dst, Attributes attributes)
       throws IOException {
+    if (served.isOvertaken(offset, offset + dst.remaining())) {
+      served.merge();
+    }
     if (overlay.hasAppended()) {
       return readWithPlacedAppends(stream, offset, dst);
     }
@@ -172,6 +179,7 @@ public final class ObjectBackedFileIo implements FileIo {
       if (!content.completes(after) || after.dataVersion() < extentsVersion) {
         return false;
       }
+      overlay.served.forget(FileSpans.of(offset, offset + count));
       dst.position(dst.position() + count);
       return true;
     } catch (IOException e) {
@@ -223,13 +231,13 @@ public final class ObjectBackedFileIo implements FileIo {
 
   @Override
   public void write(long offset, ByteBuffer src, long failuresSeen) throws IOException {
-    writer.write(offset, src, null, null, failuresSeen);
+    writer.write(offset, src, WriteKind.PLAIN, null, failuresSeen);
   }
 
   @Override
   public void append(long offset, ByteBuffer src, AppendPart part, long failuresSeen)
       throws IOException {
-    writer.write(offset, src, null, part, failuresSeen);
+    writer.write(offset, src, WriteKind.PLAIN, part, failuresSeen);
   }
 
   @Override
@@ -292,9 +300,14 @@ public final class ObjectBackedFileIo implements FileIo {
   }
 
   @Override
-  public void writePages(ByteBuffer src, PageChanges changes, long failuresSeen)
+  public void write(long offset, ByteBuffer src, WriteKind kind, long failuresSeen)
       throws IOException {
-    writer.write(changes.offset(), src, changes, null, failuresSeen);
+    writer.write(offset, src, kind, null, failuresSeen);
+  }
+
+  @Override
+  public ServedData served() {
+    return served;
   }
 
   @Override
@@ -351,7 +364,12 @@ public final class ObjectBackedFileIo implements FileIo {
   private Attributes sendSetAttributes(SetAttributes.Builder set, AttributeSource action)
       throws ErrorCodeException {
     chunks.passGenerationTo(set::setGeneration);
-    return action.get();
+    Attributes after = action.get();
+    if (set.hasLength()) {
+      overlay.served.onChangedLocally(after);
+      served.onEndsAt(set.getLength(), after.dataVersion());
+    }
+    return after;
   }
 
   @Override
@@ -376,7 +394,10 @@ public final class ObjectBackedFileIo implements FileIo {
         at += count;
       }
       after = store.namespace().content().commit(holes);
+      overlay.served.onChangedLocally(after);
     }
+    long version = after.dataVersion();
+    overlay.served.onServed(FileSpans.of(offset, end), WriteBase.zeros(version), version);
     chunks.invalidate();
     return Optional.of(after);
   }
@@ -389,6 +410,9 @@ public final class ObjectBackedFileIo implements FileIo {
   @Override
   public void setBypassesJournal(boolean bypasses) {
     written.setBypassesJournal(bypasses);
+    if (!written.isWriteThrough()) {
+      served.stop();
+    }
   }
 
   @Override

@@ -208,7 +208,7 @@ final class ObjectFileReader {
       int from = ChunkLayout.chunkOffset(at);
       int to = Math.min(ChunkLayout.CHUNK_BYTES, from + dst.remaining());
       int done = from;
-      List<Extent> pieces = VisibleExtents.inRange(extents(chunk, withAppends), from, to);
+      List<Extent> pieces = piecesToServe(chunk, from, to, withAppends);
       int requested = 1; // this thread fetches the first piece
       for (int i = 0; i < pieces.size(); i++) {
         while (requested < Math.min(pieces.size(), i + PARALLEL_PIECES)) {
@@ -222,6 +222,19 @@ final class ObjectFileReader {
       zeros(dst, to - done);
       at += to - from;
     }
+  }
+
+  /** Returns the visible extents of a range, and records them with their data version. */
+  private List<Extent> piecesToServe(int chunk, int from, int to, boolean withAppends)
+      throws ErrorCodeException {
+    if (remote != null || !overlay.served.isTracked()) {
+      return VisibleExtents.inRange(extents(chunk, withAppends), from, to);
+    }
+    var unused = extents(chunk, withAppends); // a fetch may advance the version
+    long version = chunks.version();
+    List<Extent> pieces = VisibleExtents.inRange(extents(chunk, withAppends), from, to);
+    overlay.served.onServed(chunk, VisibleExtents.withHoles(pieces, from, to), version);
+    return pieces;
   }
 
   /** Starts loading a piece's first block, if the read would load all of it anyway. */

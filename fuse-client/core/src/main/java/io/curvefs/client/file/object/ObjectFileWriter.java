@@ -5,7 +5,7 @@ import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.file.DirtyMemoryLimiter;
-import io.curvefs.client.file.PageChanges;
+import io.curvefs.client.file.WriteKind;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CommitExtents;
@@ -49,17 +49,12 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
    *
    * <p>A write of up to one block's size is accepted entirely or not at all.
    *
-   * @param changes null unless the data is pages of a mapping
    * @param append null for a write at a fixed offset; see {@link
    *     io.curvefs.client.file.FileIo#append}
    * @param failuresSeen see {@link io.curvefs.client.file.FileIo#write}
    */
   void write(
-      long offset,
-      ByteBuffer src,
-      @Nullable PageChanges changes,
-      @Nullable AppendPart append,
-      long failuresSeen)
+      long offset, ByteBuffer src, WriteKind kind, @Nullable AppendPart append, long failuresSeen)
       throws IOException {
     state.awaitRecovered();
     state.setBasis(new WriteBasis(store.meta().pendingWrites().session(), chunks.knownVersion()));
@@ -77,7 +72,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
               : store.buffer().acquireFor(within, length);
       List<Long> due;
       try {
-        due = state.write(at, src, length, changes, append, pages, failuresSeen, this);
+        due = state.write(at, src, length, kind, append, pages, failuresSeen, this);
       } finally {
         store.buffer().release(pages);
       }

@@ -3,8 +3,6 @@ package io.curvefs.client.file.object;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.DirtyMemoryLimiter;
-import io.curvefs.client.file.DirtyRanges.DirtyRange;
-import io.curvefs.client.file.PageChanges;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.proto.BlockOrigin;
 import io.curvefs.proto.BlockPlacement;
@@ -32,6 +30,9 @@ public final class PendingBlock {
   /** The protobuf tag and length that precede an extent. */
   private static final int EXTENT_FRAME_BYTES = 2;
 
+  /** About the size of an expected extent in a commit. */
+  private static final int BASE_BYTES = 32;
+
   private final SliceBlockId id;
   private final int chunk;
   private final long fileEnd;
@@ -48,11 +49,8 @@ public final class PendingBlock {
    */
   private List<PendingWrite> predecessors = List.of();
 
-  /**
-   * The block's extents, in file order. Only {@link #omitUnchanged} changes them, and may leave
-   * none.
-   */
-  private List<Extent> extents;
+  /** The block's extents, in file order. */
+  private final List<Extent> extents;
 
   /**
    * The parts of the extents that other mounts have not overwritten or truncated since. It is null
@@ -64,11 +62,11 @@ public final class PendingBlock {
   private volatile boolean outlivesSession;
   private volatile long restoredMillis = -1;
 
-  /**
-   * The bytes that programs have changed in mapped pages. It is null unless the extents also
-   * include unchanged bytes, and those can still be removed.
-   */
-  private @Nullable PageChanges pageChanges;
+  /** See {@link DirtyBlock#bases}. It no longer changes. */
+  private @Nullable RangeMap<WriteBase> bases;
+
+  /** Whether the file may get other bytes than the block's; see {@link CommitMerger}. */
+  private volatile boolean isMerged;
 
   /** The data; null once it is in the bucket or durable elsewhere. */
   private @Nullable DirtyBlock window;
@@ -120,7 +118,7 @@ public final class PendingBlock {
     PendingBlock block = new PendingBlock(id, chunk, extents, fileEnd, changed);
     block.window = window;
     block.placement = window.placement();
-    block.pageChanges = window.pageChanges();
+    block.bases = window.bases();
     if (isInline) {
       block.inline =
           InlineBlocks.of(
@@ -395,12 +393,16 @@ public final class PendingBlock {
     return failedAttempt > attempt;
   }
 
-  /**
-   * Returns the mapped file whose pages this block contains. Returns null unless the block is ready
-   * to be committed and its extents include unchanged bytes.
-   */
-  PageChanges.@Nullable Origin origin() {
-    return pageChanges != null && is(BlockState.READY) ? pageChanges.origin() : null;
+  @Nullable RangeMap<WriteBase> bases() {
+    return bases;
+  }
+
+  boolean isMerged() {
+    return isMerged;
+  }
+
+  void markMerged() {
+    isMerged = true;
   }
 
   /** Returns whether it has an object that the mount may delete. */
@@ -432,7 +434,7 @@ public final class PendingBlock {
     if (!isWriteThrough()) {
       state = state.to(BlockState.APPENDING);
       // The journal's record contains the extents, so they can no longer change.
-      pageChanges = null;
+      bases = null;
       buffer.sending(pageCount());
     }
   }
@@ -578,31 +580,10 @@ public final class PendingBlock {
     }
   }
 
-  /** Cuts the unchanged bytes of mapped pages out of the extents. They stay in the object. */
-  void omitUnchanged() {
-    if (pageChanges == null) {
-      return;
-    }
-    List<Extent> changed = new ArrayList<>();
-    for (Extent extent : extents) {
-      int from = extent.getChunkOffset() % DirtyBlock.BYTES;
-      for (DirtyRange range : pageChanges.ranges().within(from, from + extent.getLength())) {
-        int skipped = range.from() - from;
-        changed.add(
-            extent.toBuilder()
-                .setChunkOffset(extent.getChunkOffset() + skipped)
-                .setSliceOffset(extent.getSliceOffset() + skipped)
-                .setLength(range.length())
-                .build());
-      }
-    }
-    extents = changed;
-    pageChanges = null;
-  }
-
   /** Returns the serialized size of its extents in a commit, including framing. */
   long commitBytes() {
-    return extents.stream().mapToLong(one -> one.getSerializedSize() + EXTENT_FRAME_BYTES).sum();
+    return extents.stream().mapToLong(one -> one.getSerializedSize() + EXTENT_FRAME_BYTES).sum()
+        + (bases == null ? 0 : (long) BASE_BYTES * bases.size());
   }
 
   List<ByteBuffer> content() {

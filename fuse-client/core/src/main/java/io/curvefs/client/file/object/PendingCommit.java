@@ -1,6 +1,5 @@
 package io.curvefs.client.file.object;
 
-import io.curvefs.client.file.PageChanges;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
@@ -9,20 +8,17 @@ import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
 import java.util.List;
 import java.util.TreeMap;
-import org.jspecify.annotations.Nullable;
 
 /**
  * One attempt to commit blocks, which are all {@linkplain PendingBlock#mayPrecede of one kind}.
  *
  * @param attributes the attribute changes that are sent with the commit
- * @param condition the mapped file whose data version the commit requires. It is set only for the
- *     first attempt of a commit that includes unchanged bytes of mapped pages
  */
 record PendingCommit(
     List<PendingBlock> blocks,
     CommitExtents.Builder request,
     SetAttributes attributes,
-    PageChanges.@Nullable Origin condition) {
+    CommitBases bases) {
 
   /**
    * Builds the first attempt.
@@ -43,9 +39,7 @@ record PendingCommit(
             .setChanged(isLate ? last.changed() : changed)
             .addAllStaged(JournalPosition.ranges(blocks));
     TreeMap<Integer, ChunkExtents.Builder> byChunk = new TreeMap<>();
-    PageChanges.Origin condition = null;
     for (PendingBlock block : blocks) {
-      condition = condition != null ? condition : block.origin();
       if (block.survivingExtents().isEmpty()) {
         continue;
       }
@@ -64,12 +58,7 @@ record PendingCommit(
     }
     byChunk.values().forEach(request::addChunks);
     request.setAppend(last.isAppend() && !byChunk.isEmpty());
-    if (condition != null) {
-      // The metaserver applies a repeated commit only if the file has the version that it names, so
-      // that flag also serves to make a first attempt conditional.
-      request.setRepeated(true).setKnownVersion(condition.version());
-    }
-    return new PendingCommit(blocks, request, attributes, condition);
+    return new PendingCommit(blocks, request, attributes, CommitBases.of(blocks));
   }
 
   /**
@@ -77,7 +66,7 @@ record PendingCommit(
    * data.
    */
   PendingCommit repeated(SetAttributes newest) {
-    return new PendingCommit(blocks, request.setRepeated(true), newest, null);
+    return new PendingCommit(blocks, request.setRepeated(true), newest, bases);
   }
 
   boolean isWriteThrough() {

@@ -9,9 +9,9 @@ import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileWriters;
-import io.curvefs.client.file.PageChanges;
 import io.curvefs.client.file.StrandedWrites;
 import io.curvefs.client.file.UnfinishedAppend;
+import io.curvefs.client.file.WriteKind;
 import io.curvefs.client.file.object.CommitOrder.Request;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCodeException;
@@ -198,7 +198,7 @@ public final class UncommittedFileWrites {
       long offset,
       ByteBuffer src,
       int length,
-      @Nullable PageChanges changes,
+      WriteKind kind,
       @Nullable AppendPart append,
       Deque<BufferPage> pages,
       long failuresSeen,
@@ -219,7 +219,7 @@ public final class UncommittedFileWrites {
       if (active.hasOpenPart()) {
         lock.notifyAll();
       }
-      List<Long> due = overlay.write(offset, src, length, changes, append, pages);
+      List<Long> due = overlay.write(offset, src, length, kind, append, pages);
       if (active.hasOpenPart()) {
         unfinished.onAccepted();
       }

@@ -4,12 +4,14 @@ import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.file.AttributesToCommit;
-import io.curvefs.client.file.PageChanges;
+import io.curvefs.client.file.WriteKind;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.id.SliceId;
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.FileSpans;
 import java.nio.ByteBuffer;
 import java.util.Deque;
 import java.util.List;
@@ -31,6 +33,7 @@ public final class WriteOverlay {
   private final FileWriteLock lock;
   final DirtyBlocks active = new DirtyBlocks();
   final SealedBlockQueue pending = new SealedBlockQueue();
+  final ServedExtents served = new ServedExtents();
 
   /**
    * The attribute changes to send with the next commit. There are none unless the file has
@@ -105,7 +108,7 @@ public final class WriteOverlay {
       long offset,
       ByteBuffer src,
       int length,
-      @Nullable PageChanges changes,
+      WriteKind kind,
       @Nullable AppendPart append,
       Deque<BufferPage> pages) {
     assert Thread.holdsLock(lock);
@@ -114,8 +117,11 @@ public final class WriteOverlay {
     if (append != null) {
       showsAppends = append.isShown();
       due = active.append(offset, src, length, append.mayContinue(), pages);
+      if (served.isTracked()) {
+        served.forget(FileSpans.of(offset, offset + length));
+      }
     } else {
-      due = active.put(offset, src, length, changes, pages);
+      due = active.put(offset, src, length, served.onWritten(offset, offset + length, kind), pages);
     }
     endsLine = append != null && src.get(src.position() - 1) == '\n';
     writtenEnd = Math.max(writtenEnd, offset + length);
@@ -157,6 +163,7 @@ public final class WriteOverlay {
       block.setMtime(mtime);
     }
     prepare.accept(block);
+    served.onSealed(block);
     if (block.inline() != null || block.fileEnd() == writtenEnd) {
       store.tails().remember(store, block);
     }
@@ -197,15 +204,13 @@ public final class WriteOverlay {
     return block.appended(store.buffer());
   }
 
-  /** Cuts unchanged bytes out of the mapped pages of a file that another mount writes too. */
-  void omitUnchanged() {
+  /** Starts to track the served data, which includes the writes that are uncommitted now. */
+  void trackServed() {
     assert Thread.holdsLock(lock);
-    for (PendingBlock block : pending.undurable().toList()) {
-      PageChanges.Origin origin = block.origin();
-      if (origin != null && origin.isShared()) {
-        block.omitUnchanged();
-        publish(writtenEnd);
-      }
+    served.setTracked(true);
+    pending.all().forEach(served::onSealed);
+    for (FileSpan span : active.spans()) {
+      served.onWritten(span.getBegin(), span.getEnd(), WriteKind.PLAIN);
     }
   }
 
@@ -261,6 +266,7 @@ public final class WriteOverlay {
     assert Thread.holdsLock(lock);
     pending.remove(pending.writeThroughSuffix(), BlockState.DROPPED, store.buffer());
     active.release(store.buffer());
+    served.clear();
     attributes.clear();
     publish(pending.end());
   }

@@ -37,6 +37,9 @@ public final class FileWatch {
   private FileSpan span = FileSpans.ALL;
 
   @GuardedBy("this")
+  private FileSpan unbroken = FileSpans.ALL;
+
+  @GuardedBy("this")
   private boolean watchesGrowth = true;
 
   @GuardedBy("this")
@@ -58,10 +61,22 @@ public final class FileWatch {
   @GuardedBy("this")
   private long confirmed;
 
+  /** Whether writes here would be merged with a change of which a notice has arrived. */
+  private volatile boolean wantsSync;
+
   FileWatch() {}
+
+  public void setWantsSync(boolean wants) {
+    wantsSync = wants;
+  }
 
   public long noticedVersion() {
     return noticedVersion;
+  }
+
+  /** Returns the range that was watched all the time before the unconfirmed widenings. */
+  public synchronized FileSpan unbrokenSpan() {
+    return unbroken;
   }
 
   /** Watches nothing until the first reader arrives. */
@@ -128,6 +143,12 @@ public final class FileWatch {
 
   @GuardedBy("this")
   private void widen() {
+    unbroken =
+        confirmed == widenings
+            ? span
+            : FileSpans.of(
+                Math.max(unbroken.getBegin(), span.getBegin()),
+                Math.min(unbroken.getEnd(), span.getEnd()));
     span = FileSpans.ALL;
     widenings++;
   }
@@ -169,6 +190,6 @@ public final class FileWatch {
   }
 
   synchronized Watch.Builder toMessage() {
-    return Watch.newBuilder().setSpan(span).setGrowth(watchesGrowth);
+    return Watch.newBuilder().setSpan(span).setGrowth(watchesGrowth).setSync(wantsSync);
   }
 }

@@ -1,0 +1,52 @@
+package io.curvefs.client.file;
+
+import io.curvefs.proto.FileSpan;
+
+/**
+ * Remembers what this host's programs have seen of one file, so that a commit can tell the bytes
+ * that they have changed from those that they only repeat; see docs/internals/shared-files.md.
+ * Thread-safe. No method does I/O or waits for any.
+ */
+public interface ServedData {
+  /** For storage that does not keep overwritten data. */
+  ServedData NONE = new ServedData() {};
+
+  /**
+   * Records that a handle can both read and write. Has no effect while {@link #isTracked}.
+   *
+   * @param hasPages whether the kernel may already have pages of the file
+   */
+  default void start(boolean hasPages) {}
+
+  /** Records the end of the last such handle. */
+  default void stop() {}
+
+  /** Whether commits merge writes other than {@link WriteKind#PLAIN} with other mounts' changes. */
+  default boolean isTracked() {
+    return false;
+  }
+
+  /**
+   * Records a change by another mount, up to a data version.
+   *
+   * @param isCertain false if the range may also be unchanged
+   */
+  default void onChangedElsewhere(FileSpan span, long version, boolean isCertain) {}
+
+  /** Records that later writes follow all recorded changes, and so replace them entirely. */
+  default void onSyncedElsewhere() {}
+
+  /** Records that the file has no data from an offset on, at a data version. */
+  default void onEndsAt(long length, long version) {}
+
+  /** Records that this mount has replaced a range other than by a write. */
+  default void onReplaced(FileSpan span, long version) {}
+
+  /** Whether uncommitted writes in a range may hide another mount's change until their merge. */
+  default boolean isOvertaken(long begin, long end) {
+    return false;
+  }
+
+  /** Starts to commit the writes if any of them {@link #isOvertaken}. */
+  default void mergeSoon() {}
+}

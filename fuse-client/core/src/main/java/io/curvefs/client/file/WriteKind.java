@@ -1,0 +1,13 @@
+package io.curvefs.client.file;
+
+/** Whether a write may repeat data that this host was served; see {@link ServedData}. */
+public enum WriteKind {
+  /** All its bytes count as changed. */
+  PLAIN,
+
+  /** A write(2) of a program that can read the range, on a mount that knows of all syncs so far. */
+  REWRITE,
+
+  /** Pages of a mapping, which a program has changed at some time since they were served. */
+  MAPPED
+}

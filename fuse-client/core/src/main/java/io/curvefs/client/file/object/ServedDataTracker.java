@@ -1,0 +1,132 @@
+package io.curvefs.client.file.object;
+
+import io.curvefs.client.file.ServedData;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileSpan;
+import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.FileSpans;
+import io.curvefs.slice.VisibleExtents;
+import java.io.IOException;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Passes the events of an open file in a bucket to its {@link ServedExtents}. Thread-safe. */
+final class ServedDataTracker implements ServedData {
+  private static final Logger log = LoggerFactory.getLogger(ServedDataTracker.class);
+
+  private final ObjectIoContext store;
+  private final InodeId inode;
+  private final FileExtentCache chunks;
+  private final UncommittedFileWrites written;
+  private final ObjectFileWriter writer;
+  private final ServedExtents served;
+  private final AtomicInteger mergeRequests = new AtomicInteger();
+
+  ServedDataTracker(
+      ObjectIoContext store,
+      InodeId inode,
+      FileExtentCache chunks,
+      UncommittedFileWrites written,
+      ObjectFileWriter writer) {
+    this.store = store;
+    this.inode = inode;
+    this.chunks = chunks;
+    this.written = written;
+    this.writer = writer;
+    this.served = written.overlay().served;
+  }
+
+  /** A journal's blocks are committed as they are, so a file that uses one is not tracked. */
+  @Override
+  public void start(boolean hasPages) {
+    synchronized (written.lock) {
+      if (served.isTracked() || !written.isWriteThrough()) {
+        return;
+      }
+      written.overlay().trackServed();
+    }
+    Attributes known = store.namespace().lastCached(inode);
+    if (known == null || written.overlay().hasUncommittedAppends()) {
+      return;
+    }
+    long version = known.dataVersion();
+    served.onOpenedAt(version);
+    if (hasPages && known.pending().isEmpty()) {
+      chunks
+          .cachedAt(version)
+          .forEach(
+              (index, extents) ->
+                  served.onServed(
+                      index,
+                      VisibleExtents.of(extents).withHoles(0, ChunkLayout.CHUNK_BYTES),
+                      version));
+    }
+    onEndsAt(known.lengthWithPending(), version);
+  }
+
+  @Override
+  public void stop() {
+    synchronized (written.lock) {
+      served.setTracked(false);
+    }
+  }
+
+  @Override
+  public boolean isTracked() {
+    return served.isTracked();
+  }
+
+  @Override
+  public void onChangedElsewhere(FileSpan span, long version, boolean isCertain) {
+    served.onChangedElsewhere(span, version, isCertain);
+  }
+
+  @Override
+  public void onSyncedElsewhere() {
+    served.onSyncedElsewhere();
+  }
+
+  /** The kernel answers a read beyond the end itself, and programs take the result for zeros. */
+  @Override
+  public void onEndsAt(long length, long version) {
+    served.onServed(FileSpans.of(length, Long.MAX_VALUE), WriteBase.zeros(version), version);
+  }
+
+  @Override
+  public void onReplaced(FileSpan span, long version) {
+    served.onServed(span, WriteBase.UNKNOWN, version);
+  }
+
+  @Override
+  public boolean isOvertaken(long begin, long end) {
+    return served.isOvertaken(begin, end);
+  }
+
+  /** The merge needs the overwritten objects, which the collector deletes soon. */
+  @Override
+  public void mergeSoon() {
+    if (written.overlay().hasPending()
+        && isOvertaken(0, Long.MAX_VALUE)
+        && mergeRequests.getAndIncrement() == 0) {
+      store.flushes().execute(this::mergeWhileRequested);
+    }
+  }
+
+  private void mergeWhileRequested() {
+    for (int requests = mergeRequests.get(); requests > 0; ) {
+      merge();
+      requests = mergeRequests.addAndGet(-requests);
+    }
+  }
+
+  /** Commits the writes. A failure is left to the writer's next flush. */
+  void merge() {
+    try {
+      writer.drain();
+    } catch (IOException e) {
+      log.warn("inode {}: cannot merge writes with another host's: {}", inode, e.getMessage());
+    }
+  }
+}

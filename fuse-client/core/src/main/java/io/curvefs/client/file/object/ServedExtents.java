@@ -1,0 +1,273 @@
+package io.curvefs.client.file.object;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.file.WriteKind;
+import io.curvefs.client.file.object.RangeMap.Part;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileSpan;
+import io.curvefs.slice.FileSpans;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.UnaryOperator;
+
+/**
+ * Maps the bytes of one file to the extents that this host last read or wrote there. Objects never
+ * change, so that describes the served data without a copy. Thread-safe; it calls no other class,
+ * and ignores all events unless it {@link #isTracked}.
+ *
+ * <p>Invariant: <b>a range's entry describes this host's copy, apart from writes through mappings.
+ * </b> Another mount's change only marks the entry, and the next read replaces it.
+ */
+final class ServedExtents {
+  /** Beyond this, all but the uncommitted ranges become unknown. An entry takes about 200 bytes. */
+  private static final int ENTRIES_MAX = 1 << 15;
+
+  private static final long DIRTY = Long.MAX_VALUE;
+  private static final long SEALED = DIRTY - 1;
+
+  /** What other mounts have done to a range since its base, in rising order of certainty. */
+  private enum Change {
+    NONE,
+    POSSIBLE,
+    CERTAIN
+  }
+
+  /**
+   * @param since the first data version that includes this mount's writes to the range, or {@link
+   *     #DIRTY} or {@link #SEALED} before their commit
+   * @param isSynced whether a later write(2) follows the change
+   */
+  private record Entry(WriteBase base, long since, Change change, boolean isSynced) {
+    static final Entry UNKNOWN = new Entry(WriteBase.UNKNOWN, 0, Change.NONE, false);
+
+    Entry with(WriteBase newBase, long newSince) {
+      return new Entry(newBase, newSince, change, isSynced);
+    }
+
+    boolean isOvertaken() {
+      return since >= SEALED && change != Change.NONE;
+    }
+  }
+
+  private volatile boolean isTracked;
+
+  @GuardedBy("this")
+  private RangeMap<Entry> entries = new RangeMap<>(Entry.UNKNOWN);
+
+  @GuardedBy("this")
+  private int entriesMax = ENTRIES_MAX;
+
+  /** Only this mount has changed the file between these two data versions. */
+  @GuardedBy("this")
+  private long ownFrom;
+
+  @GuardedBy("this")
+  private long ownUpTo;
+
+  /** The versions of the last change of another mount, and of the last one that is synced. */
+  @GuardedBy("this")
+  private long changedVersion;
+
+  @GuardedBy("this")
+  private long syncedVersion;
+
+  /** All entries are marked for the changes up to this data version. */
+  @GuardedBy("this")
+  private long checkedVersion;
+
+  /** Covers the entries whose change is not synced. */
+  @GuardedBy("this")
+  private FileSpan unsynced = FileSpan.getDefaultInstance();
+
+  boolean isTracked() {
+    return isTracked;
+  }
+
+  synchronized void setTracked(boolean tracks) {
+    isTracked = tracks;
+    clear();
+  }
+
+  /** Forgets everything, as after a loss of uncommitted data. */
+  synchronized void clear() {
+    entries = new RangeMap<>(Entry.UNKNOWN);
+    entriesMax = ENTRIES_MAX;
+  }
+
+  @GuardedBy("this")
+  private void update(FileSpan span, UnaryOperator<Entry> change) {
+    if (!isTracked) {
+      return;
+    }
+    if (entries.size() > entriesMax) {
+      Entry forgotten = Entry.UNKNOWN.with(WriteBase.UNKNOWN, ownUpTo);
+      entries.update(0, Long.MAX_VALUE, entry -> entry.since >= SEALED ? entry : forgotten);
+      entriesMax = entries.size() + ENTRIES_MAX;
+    }
+    entries.update(span.getBegin(), span.getEnd(), change);
+  }
+
+  // ---- this mount's reads and writes ----
+
+  /** Records committed data that this host has or is about to get. It may be outdated already. */
+  synchronized void onServed(FileSpan span, WriteBase base, long version) {
+    boolean isOld = version < changedVersion;
+    Entry served =
+        new Entry(base, version, isOld ? Change.POSSIBLE : Change.NONE, version < syncedVersion);
+    unsynced = isOld ? FileSpans.around(unsynced, span) : unsynced;
+    update(span, entry -> entry.since <= version ? served : entry);
+  }
+
+  /** Like {@link #onServed}, for the extents of a chunk, which must not overlap. */
+  void onServed(int chunk, List<Extent> extents, long version) {
+    for (Extent extent : extents) {
+      onServed(FileSpans.of(chunk, extent), WriteBase.of(chunk, extent, version), version);
+    }
+  }
+
+  /** Records data at a place that is not known yet, or of which the extents are not. */
+  synchronized void forget(FileSpan span) {
+    update(
+        span,
+        entry ->
+            entry.since >= SEALED ? entry : Entry.UNKNOWN.with(WriteBase.UNKNOWN, entry.since));
+  }
+
+  /**
+   * Records a write at a fixed offset, and returns the bases of its parts. It omits those that keep
+   * the base of an earlier write in the same dirty block.
+   */
+  @CanIgnoreReturnValue
+  List<Part<WriteBase>> onWritten(long begin, long end, WriteKind kind) {
+    if (!isTracked) {
+      return List.of(new Part<>(begin, end, WriteBase.NONE));
+    }
+    List<Part<WriteBase>> bases = new ArrayList<>();
+    synchronized (this) {
+      WriteBase own = WriteBase.UNKNOWN.at(Math.max(ownUpTo, syncedVersion));
+      for (Part<Entry> part : entries.within(begin, end)) {
+        if (replaces(kind, part.value())) {
+          bases.add(new Part<>(part.begin(), part.end(), WriteBase.NONE));
+        } else if (part.value().since != DIRTY) {
+          bases.add(new Part<>(part.begin(), part.end(), part.value().base));
+        }
+      }
+      update(
+          FileSpans.of(begin, end),
+          entry ->
+              replaces(kind, entry)
+                  ? new Entry(own, DIRTY, Change.NONE, false)
+                  : entry.with(WriteBase.UNKNOWN.at(entry.base.version()), DIRTY));
+    }
+    return bases;
+  }
+
+  private static boolean replaces(WriteKind kind, Entry entry) {
+    return switch (kind) {
+      case PLAIN -> true;
+      case REWRITE -> entry.isSynced || (entry.base.slice() == null && entry.since != DIRTY);
+      case MAPPED -> false;
+    };
+  }
+
+  synchronized void onSealed(PendingBlock block) {
+    for (Extent extent : isTracked && !block.isAppend() ? block.extents() : List.<Extent>of()) {
+      WriteBase sealed = WriteBase.of(block.chunk(), extent, 0);
+      update(
+          FileSpans.of(block.chunk(), extent),
+          entry -> entry.with(sealed.at(entry.base.version()), SEALED));
+    }
+  }
+
+  synchronized void onCommitted(List<PendingBlock> blocks, Attributes after) {
+    onChangedLocally(after);
+    long version = after.dataVersion();
+    long end = after.length();
+    for (PendingBlock block : isTracked ? blocks : List.<PendingBlock>of()) {
+      if (block.isAppend()) {
+        long begin = Math.max(0, end - block.id().length());
+        onServed(FileSpans.of(begin, end), WriteBase.UNKNOWN, version);
+        end = begin;
+        continue;
+      }
+      for (Extent extent : block.extents()) {
+        WriteBase stored = WriteBase.of(block.chunk(), extent, version);
+        update(
+            FileSpans.of(block.chunk(), extent),
+            entry ->
+                entry.since == SEALED && entry.base.at(version).equals(stored)
+                    ? entry.with(block.isMerged() ? entry.base : stored, version)
+                    : entry);
+      }
+    }
+  }
+
+  synchronized void onChangedLocally(Attributes after) {
+    ownFrom = after.previousDataVersion() == ownUpTo ? ownFrom : after.previousDataVersion();
+    ownUpTo = after.dataVersion();
+  }
+
+  /** Records the data version of the file before this mount's first change. */
+  synchronized void onOpenedAt(long version) {
+    if (version > ownUpTo) {
+      ownFrom = version;
+      ownUpTo = version;
+    }
+  }
+
+  /**
+   * Returns a data version at which no other mount has changed the file since the given one, or -1
+   * if none is known.
+   */
+  synchronized long unchangedSince(long version) {
+    return version >= ownFrom ? ownUpTo : -1;
+  }
+
+  // ---- other mounts' changes ----
+
+  synchronized void onChangedElsewhere(FileSpan span, long upTo, boolean isCertain) {
+    long version = upTo == ownUpTo ? ownFrom : upTo;
+    if (FileSpans.isEmpty(span) || (!isCertain && version <= checkedVersion)) {
+      return; // a lock costs a sole writer no scan
+    }
+    checkedVersion = !isCertain && span.equals(FileSpans.ALL) ? version : checkedVersion;
+    Change change = isCertain ? Change.CERTAIN : Change.POSSIBLE;
+    changedVersion = Math.max(changedVersion, version);
+    unsynced = FileSpans.around(unsynced, span);
+    update(
+        span,
+        entry ->
+            entry.base.version() < version && entry.change.compareTo(change) < 0
+                ? new Entry(entry.base, entry.since, change, entry.isSynced)
+                : entry);
+  }
+
+  synchronized void onSyncedElsewhere() {
+    syncedVersion = changedVersion;
+    update(
+        unsynced,
+        entry ->
+            entry.change == Change.NONE
+                ? entry
+                : new Entry(entry.base, entry.since, entry.change, true));
+    unsynced = FileSpan.getDefaultInstance();
+  }
+
+  boolean isOvertaken(long begin, long end) {
+    if (!isTracked) {
+      return false;
+    }
+    synchronized (this) {
+      return changedVersion > 0
+          && entries.within(begin, end).stream().anyMatch(part -> part.value().isOvertaken());
+    }
+  }
+
+  /** Whether another mount is known to have changed a part of a range since its base. */
+  synchronized boolean isOverwritten(long begin, long end) {
+    return entries.within(begin, end).stream()
+        .anyMatch(part -> part.value().change == Change.CERTAIN);
+  }
+}

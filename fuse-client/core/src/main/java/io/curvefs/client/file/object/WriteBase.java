@@ -1,0 +1,51 @@
+package io.curvefs.client.file.object;
+
+import io.curvefs.proto.Extent;
+import io.curvefs.slice.ChunkLayout;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Where the data is stored that a write may repeat, because this host was served it. It applies to
+ * any part of its range.
+ *
+ * @param slice an extent without its offsets and its length; null for {@link #NONE} and {@link
+ *     #UNKNOWN}
+ * @param sliceStart the file offset of the slice's first byte
+ * @param version the data includes all changes of other mounts up to this data version
+ */
+record WriteBase(@Nullable Extent slice, long sliceStart, long version) {
+  /** The write repeats nothing, and replaces all its bytes. */
+  static final WriteBase NONE = new WriteBase(null, 0, Long.MAX_VALUE);
+
+  static final WriteBase UNKNOWN = new WriteBase(null, 0, 0);
+
+  static WriteBase zeros(long version) {
+    return new WriteBase(Extent.getDefaultInstance(), 0, version);
+  }
+
+  static WriteBase of(int chunk, Extent extent, long version) {
+    if (extent.getSlice() == 0) {
+      return zeros(version);
+    }
+    long begin = (long) chunk * ChunkLayout.CHUNK_BYTES + extent.getChunkOffset();
+    return new WriteBase(
+        extent.toBuilder().clearChunkOffset().clearLength().clearSliceOffset().build(),
+        begin - extent.getSliceOffset(),
+        version);
+  }
+
+  WriteBase at(long dataVersion) {
+    return new WriteBase(slice, sliceStart, dataVersion);
+  }
+
+  /** Returns the extent for a range within one chunk, or null if there is none. */
+  @Nullable Extent extent(long begin, long end) {
+    return slice == null
+        ? null
+        : slice.toBuilder()
+            .setChunkOffset(ChunkLayout.chunkOffset(begin))
+            .setLength((int) (end - begin))
+            .setSliceOffset(slice.getSlice() == 0 ? 0 : (int) (begin - sliceStart))
+            .build();
+  }
+}

@@ -1,0 +1,271 @@
+package io.curvefs.client.vfs;
+
+import static io.curvefs.client.vfs.WritebackFixture.awaitThat;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.testing.LocalMount;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.SetAttributes;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.UnaryOperator;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Two hosts write to the same range of a file. The tests play the part of their kernels. */
+class MergedWritesTest extends OnLocalMount {
+  private static final int LENGTH = 256 << 10;
+  private static final MetaOptions LEASED =
+      new MetaOptions(
+          Duration.ofSeconds(1),
+          Duration.ofSeconds(1),
+          Duration.ZERO,
+          Duration.ZERO,
+          Duration.ofSeconds(60),
+          MetaOptions.KNOWN_FILES,
+          true,
+          null);
+
+  private final byte[] original = random(1, LENGTH).array();
+  private LocalMount other;
+  private InodeId file;
+  private Host here;
+  private Host there;
+
+  /** A descriptor with O_RDWR, and what its program has read. */
+  private final class Host {
+    final LocalMount mount;
+    final long handle;
+    final byte[] data = new byte[LENGTH];
+    final AtomicInteger drops = new AtomicInteger();
+    long requests;
+
+    Host(LocalMount mount) throws IOException {
+      this.mount = mount;
+      OpenResult opened = mount.vfs.requests().open(file, OpenFlags.READ_WRITE, 0);
+      mount.vfs.requests().finishOpen(opened, OpenFlags.READ_WRITE);
+      this.handle = opened.handle();
+    }
+
+    private FileRequests.Io io(int offset) {
+      return new FileRequests.Io(++requests, file, handle, offset, OpenFlags.READ_WRITE, true);
+    }
+
+    byte[] read() throws IOException {
+      mount.vfs.requests().read(io(0), ByteBuffer.wrap(data));
+      return data;
+    }
+
+    void write(int from, int to) throws IOException {
+      mount.vfs.requests().write(io(from), ByteBuffer.wrap(data, from, to - from).slice());
+    }
+
+    void store(boolean isMapped) throws IOException {
+      if (isMapped) {
+        mount.vfs.writes().writePages(handle, 0, ByteBuffer.wrap(data), false);
+      } else {
+        write(0, LENGTH);
+      }
+    }
+
+    void sync() throws IOException {
+      mount.vfs.writes().flush(handle);
+    }
+
+    /** Commits as the background flush does, and waits until the other host has the notice. */
+    void commitUnsynced(Host watcher) throws Exception {
+      int drops = watcher.drops.get();
+      Objects.requireNonNull(mount.data.find(file)).flush();
+      awaitThat("the notice is applied", () -> watcher.drops.get() > drops);
+    }
+  }
+
+  @BeforeEach
+  void openOnBothHosts() throws Exception {
+    mount.close();
+    mount = new LocalMount(cluster, fileSystem, LEASED, 64 << 20, UnaryOperator.identity());
+    vfs = mount.vfs;
+    other = new LocalMount(cluster, fileSystem, LEASED, 64 << 20, UnaryOperator.identity());
+    vfs.resume();
+    other.vfs.resume();
+    long created = vfs.handles().createOpen(CALLER, root, name("shared"), 0644).handle();
+    file = vfs.handles().inodeOf(created);
+    vfs.writes().write(created, 0, ByteBuffer.wrap(original));
+    vfs.writes().flushOnClose(created);
+    vfs.handles().release(created);
+    here = new Host(mount);
+    there = new Host(other);
+    for (Host host : List.of(here, there)) {
+      host.mount.kernel.onDropPages = (inode, from) -> host.drops.incrementAndGet();
+      awaitThat("notices arrive", () -> host.mount.meta.watches().isCurrent(file));
+      host.read();
+    }
+  }
+
+  @AfterEach
+  void close() throws IOException {
+    try (LocalMount closed = other) {
+      closed.vfs.handles().release(there.handle);
+      vfs.handles().release(here.handle);
+    }
+  }
+
+  private void assertStored(byte[] expected) throws IOException {
+    assertThat(Arrays.mismatch(here.read(), expected)).as("first wrong byte here").isEqualTo(-1);
+    assertThat(Arrays.mismatch(there.read(), expected)).as("first wrong byte there").isEqualTo(-1);
+  }
+
+  /** Lets the hosts change alternate elements, and returns the combined result. */
+  private byte[] changeAlternately(int elementBytes) {
+    byte[] expected = new byte[LENGTH];
+    for (int at = 0; at < LENGTH; at++) {
+      byte[] data = (at / elementBytes % 2 == 0 ? here : there).data;
+      expected[at] = ++data[at];
+    }
+    return expected;
+  }
+
+  @ParameterizedTest
+  @CsvSource({"1, true", "4, false", "3000, true", "3000, false", "131073, true"})
+  void both_hosts_keep_the_bytes_that_they_have_changed(int elementBytes, boolean isMapped)
+      throws IOException {
+    for (int pass = 0; pass < 2; pass++) {
+      byte[] expected = changeAlternately(elementBytes);
+      here.store(isMapped);
+      there.store(isMapped);
+      here.sync();
+      there.sync();
+      assertStored(expected);
+    }
+    assertThat(mount.namespace.chunks(file, 0, 1).getChunks(0).getChunk().getExtentsCount())
+        .isLessThan(200);
+  }
+
+  @Test
+  void a_mapped_page_is_merged_with_a_sync_that_precedes_its_write_back() throws IOException {
+    byte[] expected = changeAlternately(4);
+    there.store(true);
+    there.sync();
+    here.store(true);
+    assertThat(Arrays.mismatch(here.read(), expected)).as("a read before the sync").isEqualTo(-1);
+    here.sync();
+    assertStored(expected);
+  }
+
+  @Test
+  void a_background_commit_between_the_read_and_the_write_is_kept() throws Exception {
+    byte[] expected = changeAlternately(4);
+    there.store(false);
+    there.commitUnsynced(here);
+    here.store(false);
+    here.sync();
+    there.sync();
+    assertStored(expected);
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void a_write_after_another_hosts_sync_wins_whole(boolean isCommittedEarlier) throws Exception {
+    Arrays.fill(there.data, (byte) 7);
+    there.store(false);
+    if (isCommittedEarlier) {
+      there.commitUnsynced(here);
+    }
+    there.sync();
+    here.store(false);
+    here.sync();
+    assertStored(original);
+  }
+
+  @Test
+  void a_descriptor_that_cannot_read_wins_whole() throws IOException {
+    long writeOnly = vfs.handles().open(file, OpenMode.WRITE).handle();
+    FileRequests.Io write = new FileRequests.Io(9, file, writeOnly, 0, OpenFlags.WRITE_ONLY, true);
+    vfs.requests().write(write, ByteBuffer.wrap(original));
+    Arrays.fill(there.data, (byte) 7);
+    there.store(false);
+    there.sync();
+    vfs.writes().flush(writeOnly);
+    vfs.handles().release(writeOnly);
+    assertStored(original);
+  }
+
+  @Test
+  void a_value_that_this_host_restores_counts_as_changed() throws IOException {
+    here.data[5]++;
+    here.store(true);
+    here.sync();
+    there.read()[9]++;
+    here.data[5]--;
+    here.store(true);
+    there.store(true);
+    there.sync();
+    here.sync();
+    original[9]++;
+    assertStored(original);
+  }
+
+  @Test
+  void zeros_beyond_the_end_of_the_file_replace_nothing() throws IOException {
+    vfs.requests().setattr(SetAttributes.newBuilder().setInode(file.value()).setLength(0));
+    Arrays.fill(here.data, (byte) 0);
+    Arrays.fill(there.data, (byte) 0);
+    byte[] expected = changeAlternately(64);
+    here.store(false);
+    there.store(false);
+    there.sync();
+    here.sync();
+    assertStored(expected);
+  }
+
+  @Test
+  void writers_of_separate_ranges_need_one_commit_and_no_read() throws IOException {
+    mount.dropBlocks();
+    double commits = mount.requests("COMMIT");
+    double lookups = mount.requests("GET_CHUNKS");
+    for (int round = 0; round < 3; round++) {
+      here.data[round]++;
+      here.write(0, 100);
+      there.data[100 + round]++;
+      there.write(100, 200);
+      there.sync();
+      here.sync();
+      original[round]++;
+      original[100 + round]++;
+    }
+    assertThat(mount.requests("COMMIT") - commits).isEqualTo(3);
+    assertThat(mount.requests("GET_CHUNKS")).isEqualTo(lookups);
+    assertStored(original);
+  }
+
+  @Test
+  void the_writer_gets_a_sticky_error_if_the_served_data_is_gone() throws IOException {
+    Extent served = mount.namespace.chunks(file, 0, 1).getChunks(0).getChunk().getExtents(0);
+    changeAlternately(4);
+    there.store(true);
+    there.sync();
+    String uuid = mount.meta.fileSystem().getUuid();
+    mount.objects.delete(List.of(ObjectKeys.block(uuid, served.getSlice(), 0, LENGTH)));
+    mount.dropBlocks();
+
+    here.store(true);
+    assertThatThrownBy(here::sync).isInstanceOf(ErrorCodeException.class);
+    assertThatThrownBy(here::sync).hasMessageContaining("was dropped");
+    byte[] theirs = there.data.clone();
+    assertThat(Arrays.mismatch(there.read(), theirs)).isEqualTo(-1);
+  }
+}

@@ -1,0 +1,43 @@
+package io.curvefs.metaserver.session;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
+import java.time.Duration;
+import java.util.List;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+class MergeGraceTest {
+  private static final FileKey FILE = new FileKey(1, new InodeId(7));
+  private static final SessionId SESSION = new SessionId(2);
+
+  private final SessionOpenInodeTracker opens = new SessionOpenInodeTracker(List.of());
+  private long now;
+  private final MergeGrace grace = new MergeGrace(opens, () -> now);
+
+  @BeforeEach
+  void overwrite() {
+    opens.open(FILE, SESSION, 1);
+    grace.beforeOverwrite(FILE, 10);
+  }
+
+  @Test
+  void garbage_stays_for_a_bounded_time_although_the_overwrites_continue() {
+    assertThat(grace.keeps(FILE, 10)).isFalse();
+    now += Duration.ofSeconds(59).toNanos();
+    grace.beforeOverwrite(FILE, 20);
+    assertThat(grace.keeps(FILE, 11)).isTrue();
+    now += Duration.ofSeconds(1).toNanos();
+    assertThat(grace.keeps(FILE, 11)).isFalse();
+    assertThat(grace.keeps(FILE, 21)).isTrue();
+  }
+
+  @Test
+  void garbage_of_a_closed_file_does_not_stay() {
+    opens.close(FILE, SESSION, 1);
+    assertThat(grace.keeps(FILE, 11)).isFalse();
+  }
+}
