@@ -74,6 +74,13 @@ final class InvalidationQueue {
     }
   }
 
+  /** Runs a drop of a range on a thread of its own, unless the queue is closed. */
+  synchronized void runNow(Runnable drop) {
+    if (!ownThreads.isShutdown()) {
+      ownThreads.execute(drop);
+    }
+  }
+
   private void run(InodeId inode) {
     for (var drop = next(inode, false); drop != null; drop = next(inode, true)) {
       try {

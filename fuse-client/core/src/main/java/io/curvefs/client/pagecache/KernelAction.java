@@ -73,4 +73,7 @@ sealed interface KernelAction {
   interface FollowUp {
     List<KernelAction> apply();
   }
+
+  /** Drops the pages from an offset on, but lets that continue in the background if it is slow. */
+  record DropPagesShortly(long from) implements KernelAction {}
 }

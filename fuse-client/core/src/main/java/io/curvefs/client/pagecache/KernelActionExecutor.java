@@ -3,6 +3,7 @@ package io.curvefs.client.pagecache;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.pagecache.KernelAction.Attempt;
 import io.curvefs.client.pagecache.KernelAction.DropPages;
+import io.curvefs.client.pagecache.KernelAction.DropPagesShortly;
 import io.curvefs.client.pagecache.KernelAction.FollowUp;
 import io.curvefs.client.pagecache.KernelAction.Idle;
 import io.curvefs.client.pagecache.KernelAction.RaiseLength;
@@ -11,6 +12,7 @@ import io.curvefs.client.pagecache.KernelAction.Then;
 import io.curvefs.client.pagecache.KernelAction.TryRaiseLength;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.time.Scheduler;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -27,6 +29,9 @@ import org.slf4j.LoggerFactory;
  */
 final class KernelActionExecutor {
   private static final Logger log = LoggerFactory.getLogger(KernelActionExecutor.class);
+
+  /** Well below {@link io.curvefs.client.file.UnfinishedAppend#PAUSE_MAX}. */
+  private static final Duration SHORT_DROP_WAIT = Duration.ofMillis(50);
 
   final InvalidationQueue drops;
 
@@ -91,6 +96,8 @@ final class KernelActionExecutor {
         kernel.raiseLength(file.inode, raise.length());
       } else if (action instanceof DropPages drop) {
         invalidating(file.inode, () -> kernel.dropPages(file.inode, drop.from(), drop.to()));
+      } else if (action instanceof DropPagesShortly drop) {
+        dropShortly(file, drop.from());
       } else if (action instanceof Idle idle) {
         kernel.runIdle(() -> performAll(idle.actions()));
       } else if (action instanceof Then then) {
@@ -136,6 +143,20 @@ final class KernelActionExecutor {
   private static boolean always(Runnable action) {
     action.run();
     return true;
+  }
+
+  private void dropShortly(CachedFile file, long from) {
+    CompletableFuture<Boolean> dropped = new CompletableFuture<>();
+    drops.runNow(
+        () -> {
+          try {
+            invalidating(file.inode, () -> kernel.dropPages(file.inode, from, Long.MAX_VALUE));
+          } finally {
+            file.record(KernelFileState::onDropEnded);
+            dropped.complete(true);
+          }
+        });
+    scheduler.join(scheduler.completeOnTimeout(dropped, false, SHORT_DROP_WAIT));
   }
 
   private boolean startReset(CachedFile file) {

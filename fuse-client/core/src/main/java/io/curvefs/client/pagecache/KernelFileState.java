@@ -15,6 +15,7 @@ import static io.curvefs.client.pagecache.KernelAction.Step.UNLOCK;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.pagecache.KernelAction.Attempt;
 import io.curvefs.client.pagecache.KernelAction.DropPages;
+import io.curvefs.client.pagecache.KernelAction.DropPagesShortly;
 import io.curvefs.client.pagecache.KernelAction.FollowUp;
 import io.curvefs.client.pagecache.KernelAction.Idle;
 import io.curvefs.client.pagecache.KernelAction.RaiseLength;
@@ -90,6 +91,16 @@ final class KernelFileState {
 
   /** The offset of the direct write in progress, or {@link #UNKNOWN}. */
   private long writingAt = UNKNOWN;
+
+  /** Where the running {@link DropPagesShortly} actions start, or {@link #UNKNOWN}. */
+  private long droppingFrom = UNKNOWN;
+
+  private int runningDrops;
+
+  /** The greatest length that the kernel was offered since the newest data version appeared. */
+  private long offeredLength;
+
+  private long offeredVersion;
 
   /** The kernel has no page that starts at or after this offset. */
   private long cachedEnd;
@@ -245,11 +256,13 @@ final class KernelFileState {
    * dropped that page itself.
    */
   private List<KernelAction> dropExposedPage(Attributes now) {
-    return exposesWrite(now) ? idle(List.of(new DropPages(pageStart(writingAt)))) : NOTHING;
+    long from = pageStart(Math.min(writingAt, droppingFrom));
+    return exposesWrite(now) ? idle(List.of(new DropPages(from))) : NOTHING;
   }
 
   private boolean exposesWrite(Attributes now) {
-    return now.length() > writingAt && cachedEnd > pageStart(writingAt);
+    return now.length() > droppingFrom
+        || (now.length() > writingAt && cachedEnd > pageStart(writingAt));
   }
 
   /**
@@ -313,6 +326,7 @@ final class KernelFileState {
   }
 
   private List<KernelAction> giveLength(Attributes now) {
+    recordOffer(now);
     boolean isNews =
         length == UNKNOWN
             || now.dataVersion() > version
@@ -405,6 +419,7 @@ final class KernelFileState {
             && (isExtended(now) || (evenIfKnown && now.dataVersion() >= version));
     if (raises) {
       raisedVersion = now.dataVersion();
+      recordOffer(now);
       recordIfGreatest(now.length(), now.dataVersion());
     }
     return raises;
@@ -443,6 +458,7 @@ final class KernelFileState {
    */
   private List<KernelAction> dropPadding(Attributes now) {
     long padded = Math.min(Math.min(length, writingAt), appendedEnd == 0 ? UNKNOWN : appendedEnd);
+    padded = Math.min(padded, droppingFrom);
     if (padded >= now.length()) {
       return NOTHING;
     }
@@ -578,6 +594,7 @@ final class KernelFileState {
   boolean isEarly(long offset, long actualLength) {
     return offset != writtenEnd
         && offset != actualLength
+        && offset > offeredLength
         && offset > (length == UNKNOWN ? actualLength : length);
   }
 
@@ -591,11 +608,27 @@ final class KernelFileState {
   /**
    * A direct write has changed the file from this offset on, or has failed. Old kernels would keep
    * their stale pages of it.
+   *
+   * @param mayContinue whether reads wait for the rest of this append. The kernel sends that only
+   *     after the reply, which therefore must not wait for the pages that they have locked
    */
-  List<KernelAction> onDirectWriteStored(long offset) {
-    long from = pageStart(offset);
+  List<KernelAction> onDirectWriteStored(long offset, boolean mayContinue) {
+    long from = pageStart(Math.min(offset, droppingFrom));
     cachedEndAfterDrop = Math.min(cachedEnd, from);
-    return cachedEnd > from ? idle(List.of(new DropPages(from))) : NOTHING;
+    if (cachedEnd <= from && runningDrops == 0) {
+      return NOTHING;
+    }
+    if (!mayContinue) {
+      return idle(List.of(new DropPages(from)));
+    }
+    droppingFrom = from;
+    runningDrops++;
+    return idle(List.of(new DropPagesShortly(from)));
+  }
+
+  /** A {@link DropPagesShortly} has dropped its pages. */
+  void onDropEnded() {
+    droppingFrom = --runningDrops == 0 ? UNKNOWN : droppingFrom;
   }
 
   /** A direct write has ended, with or without success. */
@@ -653,11 +686,17 @@ final class KernelFileState {
 
   /** Records a length that the kernel has, or is about to get. */
   private void recordLength(Attributes now) {
+    recordOffer(now);
     recordIfGreatest(now.length(), now.dataVersion());
     if (now.dataVersion() >= version) {
       version = now.dataVersion();
       length = now.length();
     }
+  }
+
+  private void recordOffer(Attributes now) {
+    offeredLength = Math.max(now.length(), now.dataVersion() > offeredVersion ? 0 : offeredLength);
+    offeredVersion = Math.max(offeredVersion, now.dataVersion());
   }
 
   private void recordIfGreatest(long newLength, long dataVersion) {

@@ -85,22 +85,28 @@ public final class PageCacheIo {
 
   /** Serves a write to a direct handle; see {@link CachedFile#beginDirectWrite}. */
   public Written writeDirect(KernelWrite write, long actualLength) throws IOException {
+    return writeDirect(write, actualLength, false);
+  }
+
+  /** Like {@link #writeDirect(KernelWrite, long)}, for an append that the next one may continue. */
+  public Written writeDirect(KernelWrite write, long actualLength, boolean mayContinue)
+      throws IOException {
     CachedFile file = write.handle().file();
     Written written = new Written(write.offset(), 0);
     file.beginDirectWrite(write, actualLength);
     try {
       written = write(write);
     } finally {
-      endDirectWrite(file, Math.min(write.offset(), written.at()));
+      endDirectWrite(file, Math.min(write.offset(), written.at()), mayContinue);
     }
     long end = write.offset() + written.bytes();
     file.record(state -> state.onDirectWriteReply(end, write.appends()));
     return written;
   }
 
-  private void endDirectWrite(CachedFile file, long offset) {
+  private void endDirectWrite(CachedFile file, long offset, boolean mayContinue) {
     try {
-      executor.run(file, state -> state.onDirectWriteStored(offset));
+      executor.run(file, state -> state.onDirectWriteStored(offset, mayContinue));
     } finally {
       file.endDirectWrite();
     }

@@ -63,7 +63,8 @@ public final class FileRequests {
     boolean mayContinue(int bytes, int pageBytes) {
       return usesPageCache
           ? offset % pageBytes != 0 && (offset + bytes) % pageBytes == 0
-          : bytes > AppendPlacement.ATOMIC_BYTES_MAX - pageBytes;
+          : bytes > AppendPlacement.ATOMIC_BYTES_MAX - pageBytes
+              && bytes < AppendPlacement.ATOMIC_BYTES_MAX;
     }
   }
 
@@ -276,7 +277,9 @@ public final class FileRequests {
       vfs.xattrs().removeCapability(write.inode);
     }
     long length = request.appends() ? vfs.writes().lastLength(write.handle) : write.offset;
-    Written written = cache.io().writeDirect(request, length);
+    boolean mayContinue =
+        request.appends() && write.mayContinue(request.bytes(), cache.kernel().pageBytes());
+    Written written = cache.io().writeDirect(request, length, mayContinue);
     if (isDirectHandle && write.has(DATA_SYNC)) {
       vfs.writes().flush(write.handle);
     }

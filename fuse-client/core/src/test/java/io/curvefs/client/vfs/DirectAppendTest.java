@@ -11,6 +11,7 @@ import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -97,6 +98,30 @@ class DirectAppendTest extends OnLocalMount {
         };
     append(1, FLAGS);
     assertThat(drops).containsExactly(4096L);
+  }
+
+  /** The read that holds the page may be waiting for the second part. */
+  @Test
+  void only_the_last_part_of_a_write_waits_for_a_locked_page() throws Exception {
+    append(0, FLAGS);
+    cacheSecondPage();
+    Semaphore unlocked = new Semaphore(0);
+    mount.kernel.onDropPages =
+        (inode, from) -> {
+          drops.add(from);
+          unlocked.acquireUninterruptibly();
+        };
+    int first = (1 << 20) - 48;
+    vfs.requests().write(new Io(0, file, appender, RECORD, FLAGS, false), random(1, first));
+    Io rest = new Io(0, file, appender, RECORD + first, FLAGS, false);
+    FutureTask<Integer> second = new FutureTask<>(() -> vfs.requests().write(rest, random(2, 48)));
+    new Thread(second).start();
+    WritebackFixture.awaitThat("both parts drop the page", () -> drops.size() == 2);
+
+    assertThat(second.isDone()).isFalse();
+    unlocked.release(2);
+    second.get();
+    assertThat(drops).containsExactly(4096L, 4096L);
   }
 
   @Test
