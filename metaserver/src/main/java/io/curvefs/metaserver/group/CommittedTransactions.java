@@ -5,13 +5,16 @@ import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.TransactionId;
 import java.util.BitSet;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.Map;
+import java.util.Set;
 import java.util.function.Supplier;
 
 /**
  * The transactions that a replica has seen commit as a participant. A late delivery of a PREPARE
  * must not prepare one of them again: its home may still have the decision, so it would be applied
- * twice.
+ * twice. It likewise remembers the file systems that were dropped, whose partitions a late
+ * CREATE_PARTITION must not bring back.
  *
  * <p>To bound the memory, a transaction also counts as committed if it is far older than one that
  * has, or from an earlier term of the same home. That is safe, because a refused PREPARE only makes
@@ -25,6 +28,10 @@ public final class CommittedTransactions {
 
   @GuardedBy("this")
   private final Map<Integer, Window> byHomeGroup = new HashMap<>();
+
+  /** Their ids are never reused. */
+  @GuardedBy("this")
+  private final Set<Integer> droppedFileSystems = new HashSet<>();
 
   /** One bit for each of the last {@link #WINDOW} transaction numbers of one term. */
   private static final class Window {
@@ -56,13 +63,24 @@ public final class CommittedTransactions {
   }
 
   /**
-   * Notes a FINISH. A leader calls this before it proposes an entry, and every replica when it
-   * applies one, so that a later leader knows it too.
+   * Notes a FINISH or a drop. A leader calls this before it proposes an entry, and every replica
+   * when it applies one, so that a later leader knows it too.
    */
   public void record(LogEntry entry) {
     if (entry.hasFinish() && entry.getFinish().getCommit()) {
       add(entry.getFinish().getId());
+    } else if (entry.hasDropFileSystem()) {
+      addDropped(entry.getDropFileSystem().getFileSystem());
     }
+  }
+
+  private synchronized void addDropped(int fileSystem) {
+    droppedFileSystems.add(fileSystem);
+  }
+
+  /** Like {@link #unlessCommitted}, for an entry that must precede the drop of a file system. */
+  synchronized <T> T unlessDropped(int fileSystem, Supplier<T> propose, T refusal) {
+    return droppedFileSystems.contains(fileSystem) ? refusal : propose.get();
   }
 
   private synchronized void add(TransactionId id) {

@@ -595,6 +595,12 @@ public final class MetadataRaftGroup {
               () -> put(leader, entry))
           .thenApply(ChangeResult::outcome);
     }
+    if (entry.hasCreatePartition()) {
+      return committed.unlessDropped(
+          entry.getCreatePartition().getFileSystem(),
+          () -> put(leader, entry),
+          CompletableFuture.completedFuture(CONFLICT));
+    }
     committed.record(entry);
     return entry.hasFinish()
         ? put(leader, entry)
