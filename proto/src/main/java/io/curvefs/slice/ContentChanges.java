@@ -22,7 +22,8 @@ public final class ContentChanges {
     if (both.hasGrown()) {
       both.setGrown(FileSpans.around(first.getGrown(), second.getGrown()));
     }
-    return both.addAllOverwritten(overwritten.toList()).build();
+    both.addAllOverwritten(overwritten.toList());
+    return both.setWidened(both.getWidened() || overwritten.isWidened()).build();
   }
 
   /** Returns the inode whose data or length a request may change, or 0 if there is none. */

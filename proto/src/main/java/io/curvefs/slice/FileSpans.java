@@ -16,6 +16,7 @@ public final class FileSpans {
   public static final int SPANS_MAX = 256;
 
   private List<FileSpan> spans = new ArrayList<>();
+  private boolean isWidened;
 
   public static FileSpan of(long begin, long end) {
     return FileSpan.newBuilder().setBegin(begin).setEnd(end).build();
@@ -58,8 +59,14 @@ public final class FileSpans {
     List<FileSpan> joined = join(0);
     for (long gap = 4096; joined.size() > SPANS_MAX; gap *= 2) {
       joined = join(gap);
+      isWidened = true;
     }
     return joined;
+  }
+
+  /** Whether a result of {@link #toList} has covered more than was added. */
+  public boolean isWidened() {
+    return isWidened;
   }
 
   private List<FileSpan> join(long gapMax) {

@@ -27,7 +27,7 @@ public final class NoticeBuilder {
       MutateRequestOrBuilder request, Inode before, boolean isPrevious, Inode after) {
     ChangeNotice.Builder notice = ChangeNotice.newBuilder().setInode(after.getId());
     if (request.hasDiscardPending()) {
-      return notice.setTruncated(true).addOverwritten(FileSpans.ALL).build();
+      return notice.setTruncated(true).addOverwritten(FileSpans.ALL).setWidened(true).build();
     }
     if (request.hasSetAttributes()) {
       return notice
@@ -49,7 +49,9 @@ public final class NoticeBuilder {
     if (mayHaveRegrown || after.getLength() > before.getLength() || newEnd > oldEnd) {
       notice.setGrown(FileSpans.of(before.getLength(), newEnd));
     }
-    return notice.addAllOverwritten(overwritten.toList()).build();
+    notice.addAllOverwritten(overwritten.toList());
+    // The writer of a pending mark may have widened its ranges itself.
+    return notice.setWidened(overwritten.isWidened() || request.hasMarkPending()).build();
   }
 
   /**

@@ -66,7 +66,9 @@ final class RemoteChanges {
     namespace.cacheIfNewer(now);
     ServedData served = servedData(now.id());
     long version = now.dataVersion();
-    notice.getOverwrittenList().forEach(span -> served.onChangedElsewhere(span, version, true));
+    notice
+        .getOverwrittenList()
+        .forEach(span -> served.onChangedElsewhere(span, version, !notice.getWidened()));
     served.onChangedElsewhere(notice.getGrown(), version, false);
     if (notice.getUnknown()) {
       served.onChangedElsewhere(FileSpans.ALL, version, false);

@@ -4,6 +4,7 @@ import static io.curvefs.client.vfs.WritebackFixture.awaitThat;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.client.file.ServedData;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCodeException;
@@ -11,6 +12,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.slice.FileSpans;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -250,6 +252,29 @@ class MergedWritesTest extends OnLocalMount {
     assertThat(mount.requests("COMMIT") - commits).isEqualTo(3);
     assertThat(mount.requests("GET_CHUNKS")).isEqualTo(lookups);
     assertStored(original);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"600, false", "1, false", "1, true"})
+  void a_page_that_is_not_remembered_fails_only_if_another_host_has_written_to_it(
+      int theirPages, boolean isSamePage) throws IOException {
+    int page = 4096;
+    vfs.requests().setattr(SetAttributes.newBuilder().setInode(file.value()).setLength(8 << 20));
+    ServedData served = Objects.requireNonNull(mount.data.find(file)).served();
+    served.onReplaced(FileSpans.ALL, mount.namespace.lastKnown(file).dataVersion());
+    for (int i = 0; i < theirPages; i++) {
+      other.vfs.writes().writePages(there.handle, 2L * i * page, random(2, page), true);
+    }
+    there.sync();
+
+    vfs.writes().writePages(here.handle, isSamePage ? 0 : page, random(3, page), true);
+    if (isSamePage) {
+      assertThatThrownBy(here::sync).isInstanceOf(ErrorCodeException.class);
+    } else {
+      here.sync();
+      assertThat(ByteBuffer.wrap(there.read(), page, page)).isEqualTo(random(3, page));
+    }
+    assertThat(ByteBuffer.wrap(there.read(), 0, page)).isEqualTo(random(2, page));
   }
 
   @Test

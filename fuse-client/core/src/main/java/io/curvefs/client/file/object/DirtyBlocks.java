@@ -19,6 +19,7 @@ import java.util.Deque;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -328,8 +329,8 @@ final class DirtyBlocks {
     closeSlice();
   }
 
-  /** Adds the ranges of the dirty data, unless it consists of appends. */
-  void addRangesTo(FileSpans spans) {
+  /** Visits the ranges of the dirty data, unless it consists of appends. */
+  void forEachRange(Consumer<FileSpan> visitor) {
     within(0, Long.MAX_VALUE, /* withAppends= */ false)
         .forEach(
             (start, window) ->
@@ -337,7 +338,8 @@ final class DirtyBlocks {
                     .ranges()
                     .forEach(
                         range ->
-                            spans.add(FileSpans.of(start + range.from(), start + range.to()))));
+                            visitor.accept(
+                                FileSpans.of(start + range.from(), start + range.to()))));
   }
 
   /** Returns the file offset where the dirty data ends; 0 if there is none. */
@@ -355,20 +357,6 @@ final class DirtyBlocks {
     return areAppends() && !withAppends
         ? Map.of()
         : windows.subMap(offset - DirtyBlock.BYTES + 1, end);
-  }
-
-  /** Returns the ranges that were written at fixed offsets. */
-  List<FileSpan> spans() {
-    List<FileSpan> spans = new ArrayList<>();
-    within(0, Long.MAX_VALUE, false)
-        .forEach(
-            (start, window) ->
-                window
-                    .ranges()
-                    .forEach(
-                        range ->
-                            spans.add(FileSpans.of(start + range.from(), start + range.to()))));
-    return spans;
   }
 
   /**

@@ -548,7 +548,7 @@ public final class UncommittedFileWrites {
         return null;
       }
       FileSpans spans = new FileSpans();
-      active.addRangesTo(spans);
+      active.forEachRange(spans::add);
       for (PendingBlock block : pending.all()) {
         if (!block.isAppend()) {
           block.extents().forEach(extent -> spans.add(FileSpans.of(block.chunk(), extent)));

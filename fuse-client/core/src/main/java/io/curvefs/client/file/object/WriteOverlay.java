@@ -8,7 +8,6 @@ import io.curvefs.client.file.WriteKind;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.id.SliceId;
 import io.curvefs.proto.Extent;
-import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.FileSpans;
@@ -209,9 +208,7 @@ public final class WriteOverlay {
     assert Thread.holdsLock(lock);
     served.setTracked(true);
     pending.all().forEach(served::onSealed);
-    for (FileSpan span : active.spans()) {
-      served.onWritten(span.getBegin(), span.getEnd(), WriteKind.PLAIN);
-    }
+    active.forEachRange(span -> served.onWritten(span.getBegin(), span.getEnd(), WriteKind.PLAIN));
   }
 
   /**
