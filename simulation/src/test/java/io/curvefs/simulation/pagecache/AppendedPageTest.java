@@ -15,6 +15,8 @@ import io.curvefs.simulation.SlowUplink;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -32,6 +34,7 @@ class AppendedPageTest {
   private Descriptor reader;
   private Vfs vfs;
   private Step beforeNextRequest = () -> {};
+  private Runnable beforeNextReply = () -> {};
 
   @FunctionalInterface
   private interface Step {
@@ -42,9 +45,7 @@ class AppendedPageTest {
   void a_stat_after_a_moved_append_zeroes_no_later_append() {
     run(
         () -> {
-          try (Descriptor other = otherKernel.open(log, Flags.O_WRONLY_APPEND, false)) {
-            other.pwrite(0, bytes("bb"));
-          }
+          appendElsewhere("bb");
           kernel.process.pause(Duration.ofSeconds(2)); // the cached attributes expire
           beforeNextRequest = this::stat; // raises the length after the append has its offset
           appender.pwrite(0, bytes("cc"));
@@ -71,6 +72,35 @@ class AppendedPageTest {
         });
   }
 
+  @Test
+  void a_stat_exposes_no_padding_of_a_slow_read_in_a_reopened_file() {
+    run(
+        () -> {
+          appender.close();
+          reader.close();
+          appendElsewhere("bb");
+          reader = kernel.open(log, Flags.O_RDONLY, false);
+          List<byte[]> read = new ArrayList<>();
+          beforeNextReply = () -> kernel.process.pause(STEP.multipliedBy(3));
+          start(
+              () -> {
+                reader.pread(PAGE, 1);
+                read.add(reader.sendfile(PAGE, 8));
+              });
+          start(() -> appendElsewhere("cc"));
+          start(this::stat);
+          kernel.process.pause(UPLOAD);
+
+          assertThat(new String(read.get(0), US_ASCII)).isIn("aabb", "aabbcc");
+        });
+  }
+
+  private void appendElsewhere(String text) throws IOException {
+    try (Descriptor other = otherKernel.open(log, Flags.O_WRONLY_APPEND, false)) {
+      other.pwrite(0, bytes(text));
+    }
+  }
+
   /** Starts with a log of one page and two bytes, none of which is cached. */
   private void run(Step scenario) {
     ScriptedCluster.run(
@@ -78,7 +108,12 @@ class AppendedPageTest {
         cluster -> {
           log = cluster.create(InodeId.ROOT, "log", FileType.REGULAR);
           SimulatedMount here = cluster.mount(cluster.simulation.driver(), true);
-          kernel = new SimulatedKernel(here.process(), true, this::receiveRequest);
+          kernel =
+              new SimulatedKernel(
+                  here.process(),
+                  true,
+                  created -> new FuseRequests(created, this::receiveRequest),
+                  this::delay);
           vfs = new DataMount(withSlowUploads(here), kernel).vfs();
           SimulatedMount there = cluster.mount(cluster.simulation.driver(), true);
           Vfs otherVfs = new DataMount(there).vfs();
@@ -102,6 +137,14 @@ class AppendedPageTest {
         mount.registry(),
         mount.options(),
         mount.traffic());
+  }
+
+  private void delay(Delay where) {
+    if (where == Delay.REPLY) {
+      Runnable step = beforeNextReply;
+      beforeNextReply = () -> {};
+      step.run();
+    }
   }
 
   private Vfs receiveRequest() {

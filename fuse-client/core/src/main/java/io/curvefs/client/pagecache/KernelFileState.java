@@ -49,7 +49,10 @@ final class KernelFileState {
   /** The length that the kernel was given. No cached page is padded below it. */
   private long length = UNKNOWN;
 
-  /** The data version of that length, advanced by this mount's own changes. */
+  /** The least length that an open has found. It stands in for an unknown {@link #length}. */
+  private long openedLengthMin = UNKNOWN;
+
+  /** The data version of those lengths, advanced by this mount's own changes. */
   private long version;
 
   /** The greatest length that the kernel has had since its last truncate, and its version. */
@@ -170,6 +173,7 @@ final class KernelFileState {
         () -> {
           if (length == UNKNOWN) {
             version = Math.max(version, now.dataVersion());
+            openedLengthMin = Math.min(openedLengthMin, now.length());
             if (hasLength) {
               recordLength(now);
             }
@@ -346,7 +350,8 @@ final class KernelFileState {
 
   /** Whether another host has extended the file beyond the length that the kernel was given. */
   private boolean isExtended(Attributes now) {
-    return now.dataVersion() > version && now.length() > length;
+    return now.dataVersion() > version
+        && now.length() > (length == UNKNOWN ? openedLengthMin : length);
   }
 
   /**
