@@ -8,9 +8,6 @@ import io.curvefs.client.vfs.OpenFlags;
 import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.id.InodeId;
-import io.curvefs.id.RaftGroupId;
-import io.curvefs.metaserver.store.RowKeys;
-import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
@@ -176,7 +173,9 @@ final class RewriteWorkload implements Workload {
         process().suspend();
       }
       // Until then, a commit in flight is concurrent with the rewrite, as without a journal.
-      scenario.await("the session of " + name() + " ends", () -> hasEnded(session));
+      scenario.await(
+          "the session of " + name() + " ends",
+          () -> scenario.cluster().hasSessionEnded(session, file));
       rewrite();
       if (crashes) {
         start();
@@ -200,14 +199,6 @@ final class RewriteWorkload implements Workload {
         simulation.trace(() -> "REWRITES failed: " + e);
       }
       handle = 0;
-    }
-
-    private boolean hasEnded(int session) {
-      FileSystem fileSystem = scenario.cluster().tables().fileSystem(Scenario.FILE_SYSTEM);
-      RaftGroupId group = new RaftGroupId(fileSystem.getPartitionGroups(file.partition()));
-      return scenario.cluster().rows(RaftGroupId.COORDINATOR).get(RowKeys.liveSession(session))
-              == null
-          && scenario.cluster().rows(group).get(RowKeys.session(session)) == null;
     }
 
     private void rewrite() {

@@ -184,8 +184,23 @@ public final class Scenario implements Testbed {
   }
 
   @Override
+  public boolean mergesBytes(SimulatedMount mount) {
+    return mount.options().leases() && !Journals.areUsedBy(simulation.seed());
+  }
+
+  @Override
   public int lateWrites(SimulatedMount mount) {
     return 0;
+  }
+
+  @Override
+  public int lateArrivals(SimulatedMount mount) {
+    return 0;
+  }
+
+  @Override
+  public boolean writesInPlace() {
+    return false;
   }
 
   public Journals journals() {
@@ -267,6 +282,7 @@ public final class Scenario implements Testbed {
     for (Workload workload : workloads) {
       workload.check();
     }
+    journals.awaitDrained(); // programs in the background may have outlasted the actors
     new RowChecker(this).checkConsistent();
     new ReplicaChecks(this).requireNoAlarm();
 

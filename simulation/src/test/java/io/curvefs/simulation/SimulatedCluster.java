@@ -1,6 +1,7 @@
 package io.curvefs.simulation;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
@@ -9,6 +10,7 @@ import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.simulation.SimulatedRaft;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.GroupSplit;
 import io.curvefs.runtime.rpc.HostPort;
@@ -158,6 +160,15 @@ public final class SimulatedCluster {
   /** Returns an immutable copy of a group's newest applied rows, without any request. */
   public RowView rows(RaftGroupId group) {
     return raft.rows(group);
+  }
+
+  /** Whether both the coordinator and the group of a file have ended a session. */
+  public boolean hasSessionEnded(int session, InodeId file) {
+    if (rows(RaftGroupId.COORDINATOR).get(RowKeys.liveSession(session)) != null) {
+      return false;
+    }
+    int group = tables().fileSystem(Scenario.FILE_SYSTEM).getPartitionGroups(file.partition());
+    return rows(new RaftGroupId(group)).get(RowKeys.session(session)) == null;
   }
 
   public LeasePeriods periods() {

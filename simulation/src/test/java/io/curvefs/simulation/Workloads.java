@@ -11,6 +11,7 @@ import io.curvefs.simulation.namespace.LockWorkload;
 import io.curvefs.simulation.namespace.MoveWorkload;
 import io.curvefs.simulation.namespace.NameWorkload;
 import io.curvefs.simulation.pagecache.AppendWorkload;
+import io.curvefs.simulation.pagecache.ConcurrentWriteWorkload;
 import io.curvefs.simulation.pagecache.PageCacheWorkload;
 import io.curvefs.simulation.views.ViewWorkload;
 import java.util.ArrayList;
@@ -45,6 +46,7 @@ final class Workloads {
     ALL.put("pagecache", PageCacheWorkload::new);
     ALL.put(REWRITES, RewriteWorkload::new);
     ALL.put("views", ViewWorkload::new);
+    ALL.put("writers", ConcurrentWriteWorkload::new);
     ALL.put("data", DataWorkload::new);
     ALL.put("markers", MarkerWorkload::new);
     ALL.put("settings", SettingsWorkload::new);

@@ -22,6 +22,7 @@ abstract class RealPageCache extends PageCacheContract {
       libc.mmap.restype = ctypes.c_void_p
       MAPPED = ctypes.c_size_t(1 << 20)
       O_RDONLY, O_RDWR, O_WRONLY_APPEND = os.O_RDONLY, os.O_RDWR, os.O_WRONLY | os.O_APPEND
+      O_RDWR_APPEND = os.O_RDWR | os.O_APPEND
       descriptors, mappings = set(), []
 
       def runs(data):

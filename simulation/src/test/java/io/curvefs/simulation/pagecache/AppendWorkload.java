@@ -23,7 +23,9 @@ import java.util.Map;
  */
 public final class AppendWorkload implements Workload {
   private static final int RECORD_BYTES_MAX = 64 << 10;
-  private static final int READ_BYTES = 1 << 20;
+
+  /** The size of rare, longer records. Linux would split a write above it. */
+  private static final int REQUEST_BYTES_MAX = 1020 << 10;
 
   private final Scenario scenario;
   private final Simulation simulation;
@@ -101,6 +103,9 @@ public final class AppendWorkload implements Workload {
   }
 
   private int recordSize() {
+    if (simulation.chance(0.002)) {
+      return simulation.random().nextInt(RECORD_BYTES_MAX, REQUEST_BYTES_MAX + 1);
+    }
     if (simulation.chance(0.9)) {
       return programs.size(200);
     }
@@ -142,11 +147,7 @@ public final class AppendWorkload implements Workload {
 
   private static void readToEnd(Descriptor file, LogModel log, ByteArrayOutputStream content)
       throws IOException {
-    byte[] read;
-    do {
-      read = file.pread(log.start + content.size(), READ_BYTES);
-      content.writeBytes(read);
-    } while (read.length > 0);
+    content.writeBytes(file.readToEnd(log.start + content.size()));
   }
 
   @Override

@@ -3,13 +3,20 @@ package io.curvefs.simulation.pagecache;
 import io.curvefs.client.pagecache.PageCacheContract.Flags;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.Arrays;
 
 /**
  * The system calls on an open file. It is released once no descriptor, mapping or write uses it.
  */
 final class Descriptor implements AutoCloseable {
+  private static final int READ_BYTES = 1 << 20;
+
+  /** How long a mount waits for the next part of an append. */
+  private static final Duration PART_DELAY_MAX = Duration.ofSeconds(1);
+
   final long handle;
   final Flags flags;
 
@@ -20,6 +27,9 @@ final class Descriptor implements AutoCloseable {
   private final KernelInode inode;
   private int references = 1;
   private int reportedErrors;
+
+  /** When a write was split whose parts have not all followed in time, or -1. */
+  private long splitAt = -1;
 
   @FunctionalInterface
   private interface Call {
@@ -56,6 +66,17 @@ final class Descriptor implements AutoCloseable {
     return inode.read(handle, offset, count);
   }
 
+  /** Reads until a read returns nothing. */
+  byte[] readToEnd(long offset) throws IOException {
+    ByteArrayOutputStream content = new ByteArrayOutputStream();
+    byte[] read;
+    do {
+      read = pread(offset + content.size(), READ_BYTES);
+      content.writeBytes(read);
+    } while (read.length > 0);
+    return content.toByteArray();
+  }
+
   /** Since Linux 6.5, it uses the cached length even if that is invalid. */
   byte[] sendfile(long offset, int count) throws IOException {
     return kernel.isOld() || isDirect ? pread(offset, count) : inode.read(handle, offset, count);
@@ -66,13 +87,28 @@ final class Descriptor implements AutoCloseable {
     kernel.mayReclaim(inode);
     withInodeLock(
         () -> {
-          long at = flags == Flags.O_WRONLY_APPEND ? inode.length() : offset;
+          long at = flags.appends() ? inode.length() : offset;
           if (isDirect) {
             writeDirect(at, bytes);
           } else {
             inode.write(this, at, bytes);
           }
         });
+  }
+
+  void onWriteSplit() {
+    splitAt = splitAt < 0 ? kernel.process.simulation().nanos() : splitAt;
+  }
+
+  void onWriteEnded() {
+    if (kernel.process.simulation().nanos() - splitAt < PART_DELAY_MAX.toNanos()) {
+      splitAt = -1;
+    }
+  }
+
+  /** Whether the page cache has split a write, of which a part has failed or is late. */
+  boolean mayHaveTornWrite() {
+    return splitAt >= 0;
   }
 
   /** fuse_direct_write_iter. Linux 6.1 leaves the cached pages of the range alone. */

@@ -80,6 +80,7 @@ final class FuseRequests implements KernelRequests {
       case O_RDONLY -> OpenFlags.READ_ONLY;
       case O_RDWR -> OpenFlags.READ_WRITE;
       case O_WRONLY_APPEND -> OpenFlags.WRITE_ONLY | OpenFlags.APPEND;
+      case O_RDWR_APPEND -> OpenFlags.READ_WRITE | OpenFlags.APPEND;
     };
   }
 

@@ -313,6 +313,7 @@ final class KernelInode {
       while (done < bytes.length) {
         done += writeOnce(file, offset + done, Arrays.copyOfRange(bytes, done, bytes.length));
       }
+      file.onWriteEnded();
     } finally {
       onWritten(done == 0 ? 0 : offset + done);
       isLengthUnstable = false;
@@ -338,6 +339,9 @@ final class KernelInode {
       count += part;
     } while (count < bytes.length && last.isUpToDate);
     boolean holdsLast = !last.isUpToDate;
+    if (count < bytes.length) {
+      file.onWriteSplit();
+    }
     try {
       kernel.requests().write(id, file, offset, Arrays.copyOf(bytes, count));
       return count;

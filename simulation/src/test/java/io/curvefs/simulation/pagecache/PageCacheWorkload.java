@@ -7,7 +7,6 @@ import io.curvefs.id.InodeId;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.SimulatedMount;
-import io.curvefs.simulation.Workload;
 import io.curvefs.simulation.pagecache.FileHistory.Oldest;
 import java.io.IOException;
 import java.time.Duration;
@@ -25,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  * <p>Checks that an open sees what was closed before it, and a read what {@link SyncedVersions}
  * requires: no stale length or page, no zeros in place of data, and no lost mapped write.
  */
-public final class PageCacheWorkload implements Workload {
+public final class PageCacheWorkload implements ProgramWorkload {
   private static final int FILES = 2;
   private static final int LENGTH_MAX = 8 * PAGE;
   private static final int READ_BYTES = 2 * LENGTH_MAX;
@@ -186,7 +185,7 @@ public final class PageCacheWorkload implements Workload {
     return List.of(() -> programs.run(mount, this::takeTurn));
   }
 
-  /** Whether programs that other hosts' actors have started still use a mount. */
+  @Override
   public boolean isUsing(SimulatedMount mount) {
     return programs.areRunningOn(mount);
   }

@@ -31,6 +31,15 @@ public interface Testbed {
   /** Gives hosts write-back journals, if this run has any. Call it during the set-up. */
   void allowWriteBack();
 
+  /** Whether a host merges its writes byte by byte with those of other hosts. */
+  boolean mergesBytes(SimulatedMount mount);
+
   /** Returns how many of a host's writes may reach a volume after their call has ended. */
   int lateWrites(SimulatedMount mount);
+
+  /** Returns how many of a mount's writes have reached a volume late. */
+  int lateArrivals(SimulatedMount mount);
+
+  /** Whether the data is on volumes, where all hosts overwrite whole blocks in place. */
+  boolean writesInPlace();
 }

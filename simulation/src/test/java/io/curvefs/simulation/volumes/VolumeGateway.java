@@ -10,8 +10,10 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
@@ -33,6 +35,7 @@ final class VolumeGateway {
   private final String host;
   private final byte[] volume;
   private final Set<Command> queue = new LinkedHashSet<>();
+  private final Map<SimulatedProcess, Integer> lateArrivals = new HashMap<>();
 
   /** Whether the sender of a queued command gets its late reply. */
   private final boolean relaysLateReplies;
@@ -52,12 +55,14 @@ final class VolumeGateway {
   }
 
   private final class Command {
+    private final SimulatedProcess sender;
     private final int first;
     private final byte[] bytes;
     private final boolean isDiscard;
     private boolean hasArrived;
 
-    Command(long offset, byte[] bytes, boolean isDiscard) {
+    Command(SimulatedProcess sender, long offset, byte[] bytes, boolean isDiscard) {
+      this.sender = sender;
       this.first = Math.toIntExact(offset);
       this.bytes = bytes;
       this.isDiscard = isDiscard;
@@ -73,6 +78,7 @@ final class VolumeGateway {
         simulation.count(isDiscard ? "volumes.late-discard" : "volumes.late-write");
         execute("arrives late");
         hasArrived = true;
+        lateArrivals.merge(sender, isDiscard ? 0 : 1, Integer::sum);
       }
     }
 
@@ -107,6 +113,11 @@ final class VolumeGateway {
   /** Returns the number of writes that were ever queued. */
   int queuedWrites() {
     return queuedWrites;
+  }
+
+  /** Returns how many writes of a process have arrived from the queue, or after its pause. */
+  int lateArrivals(SimulatedProcess sender) {
+    return lateArrivals.getOrDefault(sender, 0);
   }
 
   void deliverQueue() {
@@ -163,7 +174,7 @@ final class VolumeGateway {
         throws IOException {
       byte[] bytes = new byte[from.remaining()];
       from.get(from.position(), bytes);
-      send(new Command(offset, bytes, false), listener);
+      send(new Command(process, offset, bytes, false), listener);
     }
 
     @Override
@@ -176,12 +187,16 @@ final class VolumeGateway {
         throws IOException {
       byte[] bytes = new byte[Math.toIntExact(length)];
       Arrays.fill(bytes, Stamps.DISCARDED);
-      send(new Command(offset, bytes, true), listener);
+      send(new Command(process, offset, bytes, true), listener);
       return true;
     }
 
     private void send(Command command, UnansweredWriteListener listener) throws IOException {
+      long start = simulation.nanos();
       travel(); // a process that is suspended here sends its command late, without any stall
+      if (!command.isDiscard && process.wasSuspendedSince(start)) {
+        lateArrivals.merge(process, 1, Integer::sum);
+      }
       boolean stallsAlone = stallsDiscards && command.isDiscard && simulation.chance(0.5);
       if (simulation.nanos() >= stalledUntil && !stallsAlone) {
         command.execute("arrives");

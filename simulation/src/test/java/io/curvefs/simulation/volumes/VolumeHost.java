@@ -8,7 +8,7 @@ import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedCluster;
 import io.curvefs.simulation.SimulatedMount;
 import io.curvefs.simulation.Workload;
-import io.curvefs.simulation.pagecache.PageCacheWorkload;
+import io.curvefs.simulation.pagecache.ProgramWorkload;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -25,7 +25,7 @@ final class VolumeHost extends Machine {
   private final SimulatedCluster cluster;
   private final VolumeFiles files;
   private final VolumeTestbed testbed;
-  private final PageCacheWorkload shared;
+  private final List<ProgramWorkload> shared;
   private final MetaOptions options;
   private int boot;
   private int mountsInThisBoot;
@@ -41,7 +41,7 @@ final class VolumeHost extends Machine {
       String name,
       byte[] volume,
       VolumeFiles files,
-      PageCacheWorkload shared) {
+      List<ProgramWorkload> shared) {
     super(testbed.cluster().simulation(), name);
     this.cluster = testbed.cluster();
     this.simulation = cluster.simulation();
@@ -82,13 +82,17 @@ final class VolumeHost extends Machine {
       return;
     }
     testbed.add(mount);
-    List<Workload.Actor> actors = new ArrayList<>(shared.actors(mount.mount));
+    List<Workload.Actor> actors = new ArrayList<>();
+    shared.forEach(workload -> actors.addAll(workload.actors(mount.mount)));
     actors.addAll(Collections.nCopies(THREADS, () -> files.step(mount)));
     actors.stream().map(actor -> started.spawn(() -> work(actor))).toList().forEach(started::join);
     isIdle = !unmount.isDone();
     Duration downtime = started.join(unmount);
     testbed.withdraw(mount);
-    Scenario.await(simulation, "the programs end", () -> !shared.isUsing(mount.mount));
+    Scenario.await(
+        simulation,
+        "the programs end",
+        () -> shared.stream().noneMatch(workload -> workload.isUsing(mount.mount)));
     mount.unmount();
     simulation.count("volumes.unmount");
     crash(downtime);

@@ -25,7 +25,10 @@ import io.curvefs.simulation.SimulatedBucket;
 import io.curvefs.simulation.SimulatedCluster;
 import io.curvefs.simulation.SimulatedMount;
 import io.curvefs.simulation.SplitChecker;
+import io.curvefs.simulation.Workload;
+import io.curvefs.simulation.pagecache.ConcurrentWriteWorkload;
 import io.curvefs.simulation.pagecache.PageCacheWorkload;
+import io.curvefs.simulation.pagecache.ProgramWorkload;
 import io.curvefs.space.BlockRange;
 import java.io.IOException;
 import java.time.Duration;
@@ -45,7 +48,8 @@ import java.util.random.RandomGenerator;
  *   <li>A dead host does not keep the blocks of a file that it never wrote.
  *   <li>Every allocated block has one owner.
  *   <li>All space returns once each host has had its replies, has rebooted or was fenced.
- *   <li>Those of {@link PageCacheWorkload}, which runs on other files.
+ *   <li>Those of {@link PageCacheWorkload} and {@link ConcurrentWriteWorkload}, which run on other
+ *       files.
  * </ul>
  */
 public final class VolumeScenario {
@@ -68,7 +72,7 @@ public final class VolumeScenario {
   private VolumeMount observer;
 
   private VolumeTestbed testbed;
-  private PageCacheWorkload shared;
+  private List<ProgramWorkload> shared;
   private int fileSystem;
   private boolean hasFaults = true;
 
@@ -104,8 +108,10 @@ public final class VolumeScenario {
     unrelated.create(observer);
     unrelated.write(observer, 0, 64, Duration.ZERO);
     testbed = new VolumeTestbed(cluster, observer);
-    shared = new PageCacheWorkload(testbed);
-    shared.setUp();
+    shared = List.of(new PageCacheWorkload(testbed), new ConcurrentWriteWorkload(testbed));
+    for (Workload workload : shared) {
+      workload.setUp();
+    }
     runFaults();
     recoverWithoutOneHost();
     checkSharedFiles();
@@ -245,11 +251,15 @@ public final class VolumeScenario {
     testbed.markHealthy();
     for (int i = 0; i < HEALTHY_STEPS; i++) {
       for (SimulatedMount mount : testbed.mounts()) {
-        shared.actors(mount).forEach(actor -> driver.join(mount.process().spawn(actor::step)));
+        shared.stream()
+            .flatMap(workload -> workload.actors(mount).stream())
+            .forEach(actor -> driver.join(mount.process().spawn(actor::step)));
       }
     }
-    shared.check();
-    shared.cleanUp();
+    for (Workload workload : shared) {
+      workload.check();
+      workload.cleanUp();
+    }
   }
 
   private void checkDeallocation(StampedFile unrelated) throws Exception {

@@ -82,7 +82,22 @@ final class VolumeTestbed implements Testbed {
   public void allowWriteBack() {}
 
   @Override
+  public boolean mergesBytes(SimulatedMount mount) {
+    return false;
+  }
+
+  @Override
   public int lateWrites(SimulatedMount mount) {
     return all.get(mount.meta()).gateway.queuedWrites();
+  }
+
+  @Override
+  public int lateArrivals(SimulatedMount mount) {
+    return all.get(mount.meta()).gateway.lateArrivals(mount.process());
+  }
+
+  @Override
+  public boolean writesInPlace() {
+    return true;
   }
 }

@@ -25,7 +25,12 @@ public abstract class PageCacheContract {
   public enum Flags {
     O_RDONLY,
     O_RDWR,
-    O_WRONLY_APPEND
+    O_WRONLY_APPEND,
+    O_RDWR_APPEND;
+
+    public boolean appends() {
+      return this == O_WRONLY_APPEND || this == O_RDWR_APPEND;
+    }
   }
 
   /** System calls on one host, on a file that is empty at the start of each scenario. */
