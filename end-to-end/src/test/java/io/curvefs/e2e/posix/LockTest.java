@@ -519,6 +519,32 @@ class LockTest {
   }
 
   @Test
+  void a_host_does_not_initialize_an_lmdb_that_another_has_filled_since_it_was_empty() {
+    Python slow = program(there, "lmdb-race");
+    Python fast = program(here, "lmdb-race");
+    slow.run("users = opened(name + '-lock'); lock(users, R, 0, 1); data = opened(name + '.mdb')");
+    fast.run("open_lmdb(); commit(); close_lmdb()");
+    awaitUnguarded(fast);
+
+    assertThat(slow.ask("write(data, meta_page(0) * 2)")).isEqualTo("EBUSY");
+
+    slow.run("close_lmdb()");
+    fast.run("open_lmdb()");
+    assertThat(fast.ask("commit()")).isEqualTo("2");
+  }
+
+  @Test
+  void a_host_replaces_its_lmdb_with_an_empty_one() {
+    Python ours = program(journaled, "lmdb-replaced");
+    ours.run("open_lmdb(); commit(); close_lmdb()");
+    awaitUnguarded(ours);
+
+    ours.run("open_lmdb(); os.ftruncate(data, 0); write(data, meta_page(0) * 2)");
+
+    assertThat(ours.ask("commit()")).isEqualTo("1");
+  }
+
+  @Test
   void hosts_that_use_an_lmdb_still_write_other_files_together() {
     for (Mount mount : List.of(here, there)) {
       program(mount, "beside-lmdb")

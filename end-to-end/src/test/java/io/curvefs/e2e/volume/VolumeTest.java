@@ -274,7 +274,7 @@ class VolumeTest {
    * Deletes the stopped mount's file and fills the volume. Returns the checksum of the new file.
    */
   private static String reuseBlocksOfVictim(Mount other) throws IOException {
-    // An open file that is deleted before the session expires keeps its blocks for 30 minutes.
+    // An open file that is deleted before the session expires keeps its blocks for days.
     Await.until(
         "the expiry of the stopped mount's session",
         SETTLED_MAX,

@@ -58,6 +58,9 @@ final class LmdbGuard {
   /** The transaction numbers in the two meta pages. Every commit changes one. */
   private record Transactions(long even, long odd) {}
 
+  /** Those of a new database, and of a file that is no database yet. */
+  private static final Transactions NONE = new Transactions(0, 0);
+
   /** Changed only while {@link #turn} is held. */
   private final class Database {
     final Semaphore turn = scheduler.newSemaphore(1, false);
@@ -142,26 +145,29 @@ final class LmdbGuard {
     database.turn.acquireUninterruptibly();
     try {
       if (!database.isGuarded) {
-        guard(file, database, writesHeader);
+        guard(file, database, writesHeader ? data : null);
       }
     } finally {
       database.turn.release();
     }
   }
 
-  private void guard(FileIo file, Database database, boolean writesHeader) throws IOException {
+  private void guard(FileIo file, Database database, @Nullable ByteBuffer header)
+      throws IOException {
     InodeId inode = file.inode();
     if (guards.heldOn(inode).stream().anyMatch(LmdbGuard::coversGuard)) {
       return; // the program locks the data file itself
     }
     if (transactions(file, lastKnown(file)) == null) { // new, truncated, or no database
-      if (!writesHeader) {
+      if (header == null) {
         databases.remove(inode, database);
         guards.abandon(inode, GuardLocks.LMDB).run();
         return;
       }
-      database.atOpen = null;
+      database.atOpen = NONE;
       database.isOutdated = false;
+    } else if (database.atOpen == null && header != null && isNewDatabase(header)) {
+      database.atOpen = NONE; // the program has found the file empty
     }
     database.isOutdated = database.isOutdated || !becomeWriter(file, database.atOpen);
     if (database.isOutdated) {
@@ -195,7 +201,8 @@ final class LmdbGuard {
       return true;
     }
     file.changed();
-    return atOpen.equals(transactions(file, file.withUncommitted(() -> now)));
+    Transactions current = transactions(file, file.withUncommitted(() -> now));
+    return atOpen.equals(current == null ? NONE : current);
   }
 
   /** Call it after a handle of any file has been released. */
@@ -227,6 +234,16 @@ final class LmdbGuard {
     ByteBuffer second =
         readMeta(file, Integer.toUnsignedLong(first.getInt(PAGE_BYTES_OFFSET)), now);
     return new Transactions(first.getLong(TRANSACTION_OFFSET), second.getLong(TRANSACTION_OFFSET));
+  }
+
+  /** Whether a write at the start of a file has both meta pages, and no commit in either. */
+  private static boolean isNewDatabase(ByteBuffer header) {
+    ByteBuffer pages = header.slice().order(ByteOrder.nativeOrder());
+    int second = pages.getInt(PAGE_BYTES_OFFSET);
+    return second > 0
+        && second <= pages.remaining() - META_BYTES
+        && pages.getLong(TRANSACTION_OFFSET) == 0
+        && pages.getLong(second + TRANSACTION_OFFSET) == 0;
   }
 
   /** Bytes beyond the end of the file are zeros. */
