@@ -1,10 +1,12 @@
 package io.curvefs.client.file.volume;
 
+import io.curvefs.client.file.StrandedWrites;
 import io.curvefs.client.file.volume.BlockMapCache.BlockMapping;
 import io.curvefs.client.file.volume.BlockMapCache.FileVersion;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.slice.FileSpans;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
@@ -26,6 +28,9 @@ import org.jspecify.annotations.Nullable;
 final class BlockMerger {
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
 
+  /** Up to this many blocks are read again after a conflict, which is cheaper than a request. */
+  private static final int REREAD_BLOCKS_MAX = 8;
+
   private final VolumeIoContext store;
   private final InodeId inode;
   private final BlockMapCache committed;
@@ -39,6 +44,10 @@ final class BlockMerger {
   /** The file blocks that an earlier attempt has merged. */
   private final Set<Long> merged = new HashSet<>();
 
+  /** The file blocks whose reserved block has the result for {@link #mergedOn}. */
+  private final Set<Long> upToDate = new HashSet<>();
+
+  private long mergedOn;
   private boolean isVolumeFull;
 
   /**
@@ -65,14 +74,35 @@ final class BlockMerger {
    * @return the blocks to commit besides the pending ones, or null if the version has changed
    */
   @Nullable List<BlockRun> merge(Collection<Long> blocks, FileVersion base) throws IOException {
+    if (upToDate.size() <= REREAD_BLOCKS_MAX || !areMergedBlocksUntouched()) {
+      upToDate.clear();
+    }
+    mergedOn = base.dataVersion();
     List<BlockRun> added = new ArrayList<>();
     for (long block : blocks) {
+      if (upToDate.contains(block)) {
+        if (copies.containsKey(block)) {
+          added.add(copies.get(block));
+        }
+        continue;
+      }
       BlockMapping located = committed.locateToWrite(block, block + 1);
       if (!located.version().equals(base) || !merge(located, added)) {
         return null;
       }
     }
     return added;
+  }
+
+  /** A retry that read many blocks again would always lose against a mount that commits often. */
+  private boolean areMergedBlocksUntouched() throws ErrorCodeException {
+    FileSpans spans = new FileSpans();
+    upToDate.stream()
+        .sorted()
+        .forEach(block -> spans.add(FileSpans.of(block * BLOCK, (block + 1) * BLOCK)));
+    StrandedWrites merges =
+        new StrandedWrites(store.meta().latestSession(), mergedOn, spans.toList());
+    return store.meta().versionIfUntouched(inode, merges).isPresent();
   }
 
   private boolean merge(BlockMapping located, List<BlockRun> added) throws IOException {
@@ -105,6 +135,7 @@ final class BlockMerger {
         permit.write(target.range(), BounceBuffer.of(BLOCK).put(0, content, 0, BLOCK));
       }
     }
+    upToDate.add(block);
     return true;
   }
 

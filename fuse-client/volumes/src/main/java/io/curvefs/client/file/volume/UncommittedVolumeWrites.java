@@ -392,6 +392,11 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     return appendsFrom;
   }
 
+  /** Returns the size of the uncommitted appends. */
+  synchronized long appendedBytes() {
+    return Math.max(0, writtenEnd - appendsFrom);
+  }
+
   /** Whether there are appends that are not at the end of a file of this length. */
   synchronized boolean hasMisplacedAppends(long length) {
     return appendsFrom != NO_APPENDS && appendsFrom != endWithoutAppends(length);
@@ -735,7 +740,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     long appended;
     long commits;
     synchronized (this) {
-      appended = committing || inDoubtBase != null ? 0 : Math.max(0, writtenEnd - appendsFrom);
+      appended = committing || inDoubtBase != null ? 0 : appendedBytes();
       commits = commitCount;
       end = writtenEnd;
       modified = mtime;

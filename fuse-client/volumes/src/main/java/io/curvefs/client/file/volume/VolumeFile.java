@@ -44,6 +44,12 @@ final class VolumeFile implements FileIo {
    */
   private static final int WRITE_BYTES_MAX = 1 << 20;
 
+  /**
+   * The appends to a shared file are committed once they have this size. Each conflict writes them
+   * all again, so a large commit would always lose against a mount that commits often.
+   */
+  private static final int SHARED_APPEND_BYTES = 1 << 20;
+
   private final VolumeIoContext store;
   private final InodeId inode;
   private final BlockMapCache committed;
@@ -210,6 +216,9 @@ final class VolumeFile implements FileIo {
   @Override
   public void append(long offset, ByteBuffer src, AppendPart part, long failuresSeen)
       throws IOException {
+    if (writes.appendedBytes() >= SHARED_APPEND_BYTES && store.sharedFiles().contains(inode)) {
+      writer.flush(); // leaves out an open part, which this one may continue
+    }
     writes.recordBasis();
     lastAppend = part;
     int start = src.position();

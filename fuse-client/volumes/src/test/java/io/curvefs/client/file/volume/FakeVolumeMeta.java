@@ -14,11 +14,13 @@ import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitBlocks;
 import io.curvefs.proto.Discard;
 import io.curvefs.proto.Discards;
+import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.slice.FileSpans;
 import io.curvefs.space.BlockRange;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -213,10 +215,16 @@ class FakeVolumeMeta implements VolumeMetadataClient {
   }
 
   /** Like a leader that does not remember the ranges of earlier changes. */
+  /** The bytes that {@link #versionIfUntouched} takes as changed by every later version. */
+  volatile FileSpan changedByOthers = FileSpans.ALL;
+
   @Override
   public OptionalLong versionIfUntouched(InodeId inode, StrandedWrites writes) {
     long now = attributes(inode).dataVersion();
-    return now <= writes.version() ? OptionalLong.of(now) : OptionalLong.empty();
+    boolean isUntouched =
+        now <= writes.version()
+            || writes.spans().stream().noneMatch(span -> FileSpans.overlap(span, changedByOthers));
+    return isUntouched ? OptionalLong.of(now) : OptionalLong.empty();
   }
 
   @Override

@@ -11,6 +11,7 @@ import io.curvefs.client.file.AppendPart;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.slice.FileSpans;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -164,6 +165,32 @@ class SharedBlockTest {
     on.assertHolds(filled(20, 2));
   }
 
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void many_blocks_are_merged_again_only_if_another_mount_has_written_to_them(boolean isAmongThem)
+      throws IOException {
+    byte[] expected = filled(101 * 4096, 1);
+    writeAndFlush(on.file, 0, expected);
+    VolumeFile other = on.openElsewhere();
+    writeAndFlush(other, 0, filled(10, 1)); // with the announcement
+    for (int at = 0; at < 100 * 4096; at += 4096) {
+      other.write(at, ByteBuffer.wrap(filled(10, 2)));
+      Arrays.fill(expected, at, at + 10, (byte) 2);
+    }
+    int theirs = (isAmongThem ? 50 : 100) * 4096 + 100;
+    Arrays.fill(expected, theirs, theirs + 10, (byte) 3);
+    on.meta.changedByOthers = FileSpans.of(theirs, theirs + 10);
+    beforeNextCommit(
+        () -> {
+          writeAndFlush(on.open(), theirs, filled(10, 3));
+          on.device.forget();
+        });
+    other.flush();
+
+    assertThat(on.device.reads()).hasSize(isAmongThem ? 200 : 0);
+    on.assertHolds(expected);
+  }
+
   @Test
   void a_second_writer_can_change_a_part_of_a_block_on_a_full_volume() throws IOException {
     writeAndFlush(on.file, 0, filled(4096, 1));
@@ -200,6 +227,34 @@ class SharedBlockTest {
     on.file.flush();
 
     assertThat(text()).isEqualTo("one two three four ");
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void only_a_shared_log_is_committed_in_small_steps(boolean isShared) throws IOException {
+    if (isShared) {
+      on.store.sharedFiles().add(INODE);
+    }
+    for (int i = 0; i < 5; i++) {
+      append(on.file, filled(1 << 19, 1));
+    }
+
+    assertThat(on.meta.attributes(INODE).length()).isEqualTo(isShared ? 2 << 20 : 0);
+    on.file.flush();
+    on.assertHolds(filled(5 << 19, 1));
+  }
+
+  @Test
+  void a_small_step_does_not_divide_a_write() throws IOException {
+    on.store.sharedFiles().add(INODE);
+    append(on.file, filled(1 << 19, 1));
+    append(on.file, filled(1 << 19, 2), new AppendPart(true, true));
+    on.file.setAppending(true);
+    append(on.file, filled(100, 2));
+    on.file.setAppending(false);
+
+    assertThat(on.meta.attributes(INODE).length()).isEqualTo(1 << 19);
+    on.file.flush();
   }
 
   @Test
