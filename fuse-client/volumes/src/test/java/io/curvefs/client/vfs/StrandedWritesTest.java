@@ -189,6 +189,18 @@ class StrandedWritesTest {
 
   @ParameterizedTest
   @EnumSource
+  void it_is_kept_if_another_host_has_only_raised_the_length(Storage storage) throws IOException {
+    stall(storage);
+    successor.vfs.attributes().set(set(file).setLength(4 * PART));
+    syncElsewhere(3, 4);
+    resume();
+    stalled.vfs.writes().flush(ours);
+
+    assertParts(2, 1, 2, 4);
+  }
+
+  @ParameterizedTest
+  @EnumSource
   void appends_follow_the_data_of_another_host(Storage storage) throws IOException {
     open(storage);
     stalled.vfs.writes().append(ours, random(2, PART));

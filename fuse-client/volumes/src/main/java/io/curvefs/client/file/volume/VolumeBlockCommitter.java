@@ -10,6 +10,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitBlocks;
+import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.FileSpans;
@@ -137,7 +138,7 @@ final class VolumeBlockCommitter {
       if (copies != null) {
         try {
           List<BlockRun> added = toCommit(written.runs(), copies);
-          Attributes after = commitOnVersion(base, written, added);
+          Attributes after = commitOnVersion(base, written, added, changed.toList());
           changed = new FileSpans();
           inDoubtBase = null;
           blocks.onCommitted(merger.unused(copies));
@@ -205,7 +206,8 @@ final class VolumeBlockCommitter {
                 time,
                 time,
                 AttributesToCommit.NONE);
-        Attributes after = commitOnVersion(now, zeros, added);
+        // A commit without any range would count as a change of the whole file.
+        Attributes after = commitOnVersion(now, zeros, added, List.of(FileSpans.of(0, 0)));
         committed.committed(after, added);
         store.listener().changedLocally(inode, after.previousDataVersion(), after.dataVersion());
         version = after.dataVersion();
@@ -230,7 +232,10 @@ final class VolumeBlockCommitter {
    * @throws ErrorCodeException CHANGED if the file's version has changed; nothing was committed
    */
   private Attributes commitOnVersion(
-      BlockMapCache.FileVersion base, CommitInput written, List<BlockRun> added)
+      BlockMapCache.FileVersion base,
+      CommitInput written,
+      List<BlockRun> added,
+      List<FileSpan> ranges)
       throws IOException {
     blocks.flushDevices();
     if (blocks.session() != null) {
@@ -253,7 +258,7 @@ final class VolumeBlockCommitter {
       }
       byChunk(runs.subList(from, to)).forEach(commit::addChunks);
       boolean isLast = to == runs.size();
-      commit.addAllWritten(isLast ? changed.toList() : List.of());
+      commit.addAllWritten(isLast ? ranges : List.of());
       after = send(base, commit, isLast ? written.attributes() : AttributesToCommit.NONE);
       from = to;
     } while (from < runs.size());
