@@ -193,7 +193,7 @@ public final class FileRequests {
                 open.data,
                 new CacheValidity(!opened.lengthChanged(), opened.keepPages()),
                 (flags & ACCESS_MODE) == WRITE_ONLY ? null : () -> vfs.reads().lastKnown(open),
-                onlyAppends(flags) && (flags & DIRECT) == 0);
+                appendsDirectly(flags));
     if (open.saved != null && (flags & ACCESS_MODE) != READ_ONLY) {
       open.saved.setAccess((flags & ACCESS_MODE) == WRITE_ONLY, (flags & APPEND) != 0);
     }
@@ -201,9 +201,15 @@ public final class FileRequests {
     return reply;
   }
 
-  /** A handle that can read stays in the page cache, because it may be mapped. */
-  private static boolean onlyAppends(int flags) {
-    return (flags & ACCESS_MODE) == WRITE_ONLY && (flags & APPEND) != 0;
+  /**
+   * Whether a handle bypasses the page cache for its appends. One that can read does not, because
+   * it may be mapped, unless it has O_DIRECT: Linux would send all parts of a write at once, and
+   * their offsets do not show which is the first if other hosts append too.
+   */
+  private static boolean appendsDirectly(int flags) {
+    int access = flags & ACCESS_MODE;
+    return (flags & APPEND) != 0
+        && (access == WRITE_ONLY || (access == READ_WRITE && (flags & DIRECT) != 0));
   }
 
   /** See {@link ReadOperations#borrow}. */
@@ -266,21 +272,17 @@ public final class FileRequests {
           write.inode, write.offset, write.offset + src.remaining());
       return cache.io().writeBuffered(request, vfs.state().currentRequest().isResent()).bytes();
     }
-    // fcntl(2) may have set O_DIRECT on a handle that bypasses the page cache anyway.
-    boolean isDirectHandle = !write.has(DIRECT) || onlyAppends(write.flags);
-    if (!isDirectHandle && !request.appends()) {
+    if (write.has(DIRECT) && !request.appends()) {
       return cache.io().write(request).bytes();
     }
     // For a direct handle, the kernel does not drop cached pages, remove file capabilities or
     // implement O_SYNC, so the mount does all three.
-    if (isDirectHandle) {
-      vfs.xattrs().removeCapability(write.inode);
-    }
+    vfs.xattrs().removeCapability(write.inode);
     long length = request.appends() ? vfs.writes().lastLength(write.handle) : write.offset;
     boolean mayContinue =
         request.appends() && write.mayContinue(request.bytes(), cache.kernel().pageBytes());
     Written written = cache.io().writeDirect(request, length, mayContinue);
-    if (isDirectHandle && write.has(DATA_SYNC)) {
+    if (write.has(DATA_SYNC)) {
       vfs.writes().flush(write.handle);
     }
     return written.bytes();

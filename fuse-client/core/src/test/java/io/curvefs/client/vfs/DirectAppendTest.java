@@ -48,11 +48,11 @@ class DirectAppendTest extends OnLocalMount {
     return vfs.requests().write(write, random(record, RECORD));
   }
 
-  private OpenReply reopen() throws IOException {
+  private OpenReply reopen(int flags) throws IOException {
     vfs.handles().release(appender);
-    OpenResult opened = vfs.requests().open(file, FLAGS, 1);
+    OpenResult opened = vfs.requests().open(file, flags, 1);
     appender = opened.handle();
-    return vfs.requests().finishOpen(opened, FLAGS);
+    return vfs.requests().finishOpen(opened, flags);
   }
 
   private void cacheSecondPage() throws IOException {
@@ -68,7 +68,7 @@ class DirectAppendTest extends OnLocalMount {
     for (int record = 0; record < 6; record += 2) {
       append(record, FLAGS);
       append(record + 1, FLAGS);
-      assertThat(reopen().isDirect()).isTrue();
+      assertThat(reopen(FLAGS).isDirect()).isTrue();
     }
     assertThat(drops).isEmpty();
   }
@@ -77,7 +77,7 @@ class DirectAppendTest extends OnLocalMount {
   void a_cached_last_page_is_dropped_once_and_survives_the_open() throws IOException {
     append(0, FLAGS);
     cacheSecondPage();
-    assertThat(reopen()).isEqualTo(new OpenReply(true, true));
+    assertThat(reopen(FLAGS)).isEqualTo(new OpenReply(true, true));
     append(1, FLAGS);
     append(2, FLAGS);
     assertThat(drops).containsExactly(4096L);
@@ -124,11 +124,20 @@ class DirectAppendTest extends OnLocalMount {
     assertThat(drops).containsExactly(4096L, 4096L);
   }
 
-  @Test
-  void a_synchronous_write_is_committed_before_its_reply() throws IOException {
-    append(0, FLAGS);
+  /** Only for such a handle does Linux send the parts of a write one after the other. */
+  @ParameterizedTest
+  @ValueSource(ints = {OpenFlags.WRITE_ONLY, OpenFlags.READ_WRITE})
+  void a_handle_that_appends_with_o_direct_is_direct(int access) throws IOException {
+    assertThat(reopen(access | OpenFlags.APPEND | OpenFlags.DIRECT).isDirect()).isTrue();
+    assertThat(reopen(access | OpenFlags.DIRECT).isDirect()).isFalse();
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {FLAGS, OpenFlags.READ_WRITE | OpenFlags.APPEND | OpenFlags.DIRECT})
+  void a_synchronous_write_is_committed_before_its_reply(int flags) throws IOException {
+    append(0, flags);
     assertThat(vfs.dirtyFiles()).isOne();
-    append(1, FLAGS | OpenFlags.DATA_SYNC);
+    append(1, flags | OpenFlags.DATA_SYNC);
     assertThat(vfs.dirtyFiles()).isZero();
   }
 
