@@ -84,7 +84,7 @@ final class CacheExpiry {
         && from.allowsLateUse
         && !value.wasLeased
         && !value.wasUsedLate
-        && now() - from.lastUse <= pauseNanosMax;
+        && now() - from.lastUse < pauseNanosMax;
   }
 
   boolean canServe(CachedValue value, long pauseNanosMax) {
