@@ -6,6 +6,7 @@ import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.file.cached.CachedBlockReader;
 import io.curvefs.client.file.cached.MountReadAhead;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.state.MountState;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Extent;
@@ -40,6 +41,7 @@ public final class SimulatedReader {
         new ObjectIoContext(
             null,
             null,
+            MountState.inMemory(),
             null,
             cache,
             null,

@@ -96,6 +96,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
         new ObjectIoContext(
             namespace,
             meta,
+            meta.state(),
             objects,
             cache,
             buffer,

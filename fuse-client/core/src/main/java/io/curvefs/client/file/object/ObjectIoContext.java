@@ -5,6 +5,7 @@ import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.state.MountState;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.runtime.time.Scheduler;
@@ -23,6 +24,7 @@ import java.util.concurrent.Executor;
 public record ObjectIoContext(
     NamespaceClient namespace,
     MetaClient meta,
+    MountState state,
     ObjectStore objects,
     BlockCache cache,
     DirtyMemoryLimiter buffer,

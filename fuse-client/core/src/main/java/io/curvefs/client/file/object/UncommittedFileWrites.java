@@ -114,7 +114,7 @@ public final class UncommittedFileWrites {
     this.active = overlay.active;
     this.pending = overlay.pending;
     this.order = new CommitOrder(lock);
-    this.unfinished = new UnfinishedAppend(store.meta().state(), store.scheduler());
+    this.unfinished = new UnfinishedAppend(store.state(), store.scheduler());
     this.retry = new DirtyDataRetryPolicy(store.scheduler()::nanoTime);
   }
 

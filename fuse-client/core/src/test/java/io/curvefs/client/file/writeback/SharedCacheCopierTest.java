@@ -103,6 +103,7 @@ class SharedCacheCopierTest {
             new ObjectIoContext(
                 mount.namespace,
                 mount.meta,
+                mount.meta.state(),
                 null,
                 tiers,
                 mount.buffer,

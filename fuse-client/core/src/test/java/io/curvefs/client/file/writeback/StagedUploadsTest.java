@@ -16,6 +16,7 @@ import io.curvefs.client.file.writeback.journal.JournalSet;
 import io.curvefs.client.file.writeback.journal.NewBlock;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.state.MountState;
 import io.curvefs.client.testing.LossySegments;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ListResponse;
@@ -152,6 +153,7 @@ class StagedUploadsTest {
         new ObjectIoContext(
             null,
             null,
+            MountState.inMemory(),
             objects,
             null,
             buffer,
