@@ -70,7 +70,7 @@ final class CommitMerger {
 
   /** Fails if the commit would undo a change with which it cannot be merged. */
   void requireMergeable() throws ErrorCodeException {
-    if (commit.bases().hasUnknownConflict(overlay.served)) {
+    if (commit.bases().hasUnknownConflict(overlay.served())) {
       throw baseLost();
     }
   }
@@ -239,7 +239,7 @@ final class CommitMerger {
           throw e;
         }
         long start = (long) index * ChunkLayout.CHUNK_BYTES;
-        hasLostBase |= overlay.served.isOverwritten(start + from, start + to);
+        hasLostBase |= overlay.served().isOverwritten(start + from, start + to);
         return null;
       }
     }

@@ -179,7 +179,7 @@ public final class ObjectBackedFileIo implements FileIo {
       if (!content.completes(after) || after.dataVersion() < extentsVersion) {
         return false;
       }
-      overlay.served.forget(FileSpans.of(offset, offset + count));
+      overlay.served().forget(FileSpans.of(offset, offset + count));
       dst.position(dst.position() + count);
       return true;
     } catch (IOException e) {
@@ -366,7 +366,7 @@ public final class ObjectBackedFileIo implements FileIo {
     chunks.passGenerationTo(set::setGeneration);
     Attributes after = action.get();
     if (set.hasLength()) {
-      overlay.served.onChangedLocally(after);
+      overlay.served().onChangedLocally(after);
       served.onEndsAt(set.getLength(), after.dataVersion());
     }
     return after;
@@ -394,10 +394,10 @@ public final class ObjectBackedFileIo implements FileIo {
         at += count;
       }
       after = store.namespace().content().commit(holes);
-      overlay.served.onChangedLocally(after);
+      overlay.served().onChangedLocally(after);
     }
     long version = after.dataVersion();
-    overlay.served.onServed(FileSpans.of(offset, end), WriteBase.zeros(version), version);
+    overlay.served().onServed(FileSpans.of(offset, end), WriteBase.zeros(version), version);
     chunks.invalidate();
     return Optional.of(after);
   }

@@ -227,13 +227,13 @@ final class ObjectFileReader {
   /** Returns the visible extents of a range, and records them with their data version. */
   private List<Extent> piecesToServe(int chunk, int from, int to, boolean withAppends)
       throws ErrorCodeException {
-    if (remote != null || !overlay.served.isTracked()) {
+    if (remote != null || !overlay.served().isTracked()) {
       return VisibleExtents.inRange(extents(chunk, withAppends), from, to);
     }
     var unused = extents(chunk, withAppends); // a fetch may advance the version
     long version = chunks.version();
     List<Extent> pieces = VisibleExtents.inRange(extents(chunk, withAppends), from, to);
-    overlay.served.onServed(chunk, VisibleExtents.withHoles(pieces, from, to), version);
+    overlay.served().onServed(chunk, VisibleExtents.withHoles(pieces, from, to), version);
     return pieces;
   }
 

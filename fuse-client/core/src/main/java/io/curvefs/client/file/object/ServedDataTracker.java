@@ -35,17 +35,13 @@ final class ServedDataTracker implements ServedData {
     this.chunks = chunks;
     this.written = written;
     this.writer = writer;
-    this.served = written.overlay().served;
+    this.served = written.overlay().served();
   }
 
-  /** A journal's blocks are committed as they are, so a file that uses one is not tracked. */
   @Override
   public void start(boolean hasPages) {
-    synchronized (written.lock) {
-      if (served.isTracked() || !written.isWriteThrough()) {
-        return;
-      }
-      written.overlay().trackServed();
+    if (!written.tryTrackServed()) {
+      return;
     }
     Attributes known = store.namespace().lastCached(inode);
     if (known == null || written.overlay().hasUncommittedAppends()) {
@@ -68,9 +64,7 @@ final class ServedDataTracker implements ServedData {
 
   @Override
   public void stop() {
-    synchronized (written.lock) {
-      served.setTracked(false);
-    }
+    written.stopTrackingServed();
   }
 
   @Override

@@ -122,6 +122,26 @@ public final class UncommittedFileWrites {
     return overlay;
   }
 
+  /**
+   * Starts to track the served data, and returns whether this call has done so. A journal's blocks
+   * are committed as they are, so a file that uses one is not tracked.
+   */
+  boolean tryTrackServed() {
+    synchronized (lock) {
+      if (overlay.served.isTracked() || !isWriteThrough()) {
+        return false;
+      }
+      overlay.trackServed();
+      return true;
+    }
+  }
+
+  void stopTrackingServed() {
+    synchronized (lock) {
+      overlay.served.setTracked(false);
+    }
+  }
+
   void setDurabilityListener(DurabilityListener listener) {
     synchronized (lock) {
       durability = listener;

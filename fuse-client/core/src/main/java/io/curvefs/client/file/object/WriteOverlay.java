@@ -203,6 +203,11 @@ public final class WriteOverlay {
     return block.appended(store.buffer());
   }
 
+  /** The result needs no lock. */
+  ServedExtents served() {
+    return served;
+  }
+
   /** Starts to track the served data, which includes the writes that are uncommitted now. */
   void trackServed() {
     assert Thread.holdsLock(lock);
