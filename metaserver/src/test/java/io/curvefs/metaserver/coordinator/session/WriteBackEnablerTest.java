@@ -11,6 +11,7 @@ import io.curvefs.proto.FileSystem.WriteBack;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.ProtocolVersion;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -41,6 +42,7 @@ class WriteBackEnablerTest extends CoordinatorFixture {
         .getServerHeartbeatBuilder()
         .getServerBuilder()
         .setId(id)
+        .setProtocol(ProtocolVersion.CURRENT)
         .setHost("127.0.0.1")
         .setPort(id);
     return ask(request);
