@@ -128,7 +128,10 @@ public final class ChangeNotices {
         }
       }
       number = concerned.isEmpty() ? 0 : ++lastNumber;
-      ChangeNotice notice = change.toBuilder().setCrowded(atEnd > CROWD).build();
+      // A writer that does not watch may be of release 0.9, whose syncs the leader never sees.
+      boolean isSynced = !watchers.containsKey(writer);
+      ChangeNotice notice =
+          change.toBuilder().setCrowded(atEnd > CROWD).setSynced(isSynced).build();
       for (Map.Entry<SessionId, Watcher> one : concerned.entrySet()) {
         queue(one.getKey(), one.getValue(), file, notice, number);
         woken.add(one.getValue().woken);

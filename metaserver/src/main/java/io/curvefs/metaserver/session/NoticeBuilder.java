@@ -50,8 +50,10 @@ public final class NoticeBuilder {
       notice.setGrown(FileSpans.of(before.getLength(), newEnd));
     }
     notice.addAllOverwritten(overwritten.toList());
-    // The writer of a pending mark may have widened its ranges itself.
-    return notice.setWidened(overwritten.isWidened() || request.hasMarkPending()).build();
+    // The writer of a pending mark may have widened its ranges itself, and a reader may have got a
+    // journal's data from the shared cache before its commit.
+    boolean isJournaled = request.hasMarkPending() || request.getCommit().getStagedCount() > 0;
+    return notice.setWidened(overwritten.isWidened() || isJournaled).build();
   }
 
   /**

@@ -43,6 +43,15 @@ class NoticeBuilderTest {
   }
 
   @Test
+  void the_upload_of_a_journal_proves_no_overwrite_because_a_reader_may_have_its_data() {
+    MutateRequest.Builder request = commit(0, 10, 5, false);
+    assertThat(NoticeBuilder.of(request, file(100), true, file(100)).getWidened()).isFalse();
+
+    request.getCommitBuilder().addStagedBuilder();
+    assertThat(NoticeBuilder.of(request, file(100), true, file(100)).getWidened()).isTrue();
+  }
+
+  @Test
   void a_write_across_the_end_overwrites_only_the_former_bytes() {
     ChangeNotice notice = NoticeBuilder.of(commit(0, 90, 30, false), file(100), true, file(120));
 

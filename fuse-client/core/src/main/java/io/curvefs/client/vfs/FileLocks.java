@@ -133,6 +133,7 @@ public final class FileLocks implements AutoCloseable {
     Attributes now = committed == null ? null : files.pending().show(committed);
     if (now != null) {
       files.pageCache.onLockGranted(now.id());
+      files.remoteChanges.onLocked(now);
     }
     if (now == null
         || (files.pageCache.versions().isCurrent(now) && outdatedWalIndex(now.id()) == null)) {
@@ -153,7 +154,6 @@ public final class FileLocks implements AutoCloseable {
   }
 
   private void refresh(Attributes now) {
-    files.remoteChanges.onLocked(now);
     if (!files.pageCache.versions().isCurrent(now)) {
       Optional.ofNullable(files.find(now.id())).ifPresent(FileIo::changed);
       files.pageCache.invalidate(now);

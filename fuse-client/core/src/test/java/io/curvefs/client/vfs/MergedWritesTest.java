@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.client.file.ServedData;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCodeException;
@@ -19,6 +20,7 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.AfterEach;
@@ -188,6 +190,62 @@ class MergedWritesTest extends OnLocalMount {
       there.commitUnsynced(here);
     }
     there.sync();
+    here.store(false);
+    here.sync();
+    assertStored(original);
+  }
+
+  @Test
+  void a_write_after_a_lock_wins_whole_although_an_open_has_left_no_page_to_drop()
+      throws Exception {
+    Arrays.fill(there.data, (byte) 7);
+    there.store(false);
+    there.commitUnsynced(here); // as an unlock does
+    Attributes now = mount.namespace.freshAttributes(file);
+    awaitThat(
+        "an open has made the pages current",
+        () -> {
+          long opened = new Host(mount).handle;
+          vfs.writes().flushOnClose(opened);
+          vfs.handles().release(opened);
+          return vfs.pageCache().versions().isCurrent(now);
+        });
+    CompletableFuture<Boolean> isGranted = new CompletableFuture<>();
+    vfs.locks()
+        .grant(
+            new FileLocks.LockWaiter() {
+              @Override
+              public boolean isInterrupted() {
+                return false;
+              }
+
+              @Override
+              public void granted() {
+                isGranted.complete(true);
+              }
+
+              @Override
+              public void failed(Exception why) {
+                isGranted.completeExceptionally(why);
+              }
+            },
+            now);
+    assertThat(isGranted.get()).isTrue();
+    here.store(false);
+    here.sync();
+    assertStored(original);
+  }
+
+  @Test
+  void a_write_wins_whole_over_a_mount_that_may_not_announce_its_syncs() throws Exception {
+    try (LocalMount old = new LocalMount(cluster, fileSystem)) {
+      long handle = old.vfs.handles().open(file, OpenMode.WRITE).handle();
+      old.vfs.writes().write(handle, 0, random(2, LENGTH));
+      int drops = here.drops.get();
+      Objects.requireNonNull(old.data.find(file)).flush(); // all that an fsync of release 0.9 does
+      awaitThat("the notice is applied", () -> here.drops.get() > drops);
+      old.vfs.handles().release(handle);
+    }
     here.store(false);
     here.sync();
     assertStored(original);
