@@ -18,6 +18,7 @@ import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
+import java.util.concurrent.atomic.AtomicLong;
 
 /** A program that reads cold files through the real {@link ObjectFileReader} and its read-ahead. */
 public final class SimulatedReader {
@@ -53,7 +54,8 @@ public final class SimulatedReader {
             null,
             null,
             null,
-            null);
+            null,
+            new AtomicLong());
     this.clock = clock;
     this.mount = new MountReadAhead(cache, clock::nanoTime);
   }

@@ -32,6 +32,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -109,7 +110,8 @@ public final class ObjectFileIoProvider implements FileIoProvider {
             new WholeFileCacher(cache::cacheWholeFile, wholeFileExecutor),
             new TailMerger(bucket, scheduler, mergeReads),
             new SmallWritePolicy(
-                () -> SmallWritesStates.isActive(meta.fileSystem()), scheduler::nanoTime));
+                () -> SmallWritesStates.isActive(meta.fileSystem()), scheduler::nanoTime),
+            new AtomicLong());
     this.files =
         new FileIoRegistry<>(
             this::file, ObjectBackedFileIo::abandon, ObjectBackedFileIo::hasPending);

@@ -14,12 +14,14 @@ import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * The dependencies shared by all open object-backed files of a mount.
  *
  * @param flushes runs flushes that no caller waits for, which may wait for {@code background}
  * @param background runs commits that no caller waits for. Its tasks never wait for a commit
+ * @param servedEntries the size of all files' {@link ServedExtents}
  */
 public record ObjectIoContext(
     NamespaceClient namespace,
@@ -36,7 +38,8 @@ public record ObjectIoContext(
     Executor background,
     WholeFileCacher wholeFiles,
     TailMerger tails,
-    SmallWritePolicy smallWrites) {
+    SmallWritePolicy smallWrites,
+    AtomicLong servedEntries) {
   public String key(SliceBlockId id) {
     return ObjectKeys.block(fileSystemUuid, id.slice(), id.index(), id.length());
   }

@@ -10,6 +10,7 @@ import io.curvefs.proto.FileSpan;
 import io.curvefs.slice.FileSpans;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.UnaryOperator;
 
 /**
@@ -23,6 +24,11 @@ import java.util.function.UnaryOperator;
 final class ServedExtents {
   /** Beyond this, all but the uncommitted ranges become unknown. An entry takes about 200 bytes. */
   private static final int ENTRIES_MAX = 1 << 15;
+
+  /** While the files of a mount have more than this together, each may have only a few. */
+  private static final int MOUNT_ENTRIES_MAX = 1 << 18;
+
+  private static final int FEW_ENTRIES = 1 << 7;
 
   private static final long DIRTY = Long.MAX_VALUE;
   private static final long SEALED = DIRTY - 1;
@@ -56,8 +62,11 @@ final class ServedExtents {
   @GuardedBy("this")
   private RangeMap<Entry> entries = new RangeMap<>(Entry.UNKNOWN);
 
+  /** The entries that were left when the others were last forgotten. */
   @GuardedBy("this")
-  private int entriesMax = ENTRIES_MAX;
+  private int entriesKept;
+
+  private final AtomicLong mountEntries;
 
   /** Only this mount has changed the file between these two data versions. */
   @GuardedBy("this")
@@ -81,6 +90,13 @@ final class ServedExtents {
   @GuardedBy("this")
   private FileSpan unsynced = FileSpan.getDefaultInstance();
 
+  /**
+   * @param mountEntries the sum over all files of the mount, without the first entry of each
+   */
+  ServedExtents(AtomicLong mountEntries) {
+    this.mountEntries = mountEntries;
+  }
+
   boolean isTracked() {
     return isTracked;
   }
@@ -92,8 +108,9 @@ final class ServedExtents {
 
   /** Forgets everything, as after a loss of uncommitted data. */
   synchronized void clear() {
+    mountEntries.addAndGet(1 - entries.size());
     entries = new RangeMap<>(Entry.UNKNOWN);
-    entriesMax = ENTRIES_MAX;
+    entriesKept = 0;
   }
 
   @GuardedBy("this")
@@ -101,12 +118,18 @@ final class ServedExtents {
     if (!isTracked) {
       return;
     }
-    if (entries.size() > entriesMax) {
+    int before = entries.size();
+    if (before - entriesKept
+        > (mountEntries.get() > MOUNT_ENTRIES_MAX ? FEW_ENTRIES : ENTRIES_MAX)) {
       Entry forgotten = Entry.UNKNOWN.with(WriteBase.UNKNOWN, ownUpTo);
       entries.update(0, Long.MAX_VALUE, entry -> entry.since >= SEALED ? entry : forgotten);
-      entriesMax = entries.size() + ENTRIES_MAX;
+      entriesKept = entries.size();
     }
     entries.update(span.getBegin(), span.getEnd(), change);
+    if (entries.size() != before) {
+      mountEntries.addAndGet(entries.size() - before);
+      entriesKept = Math.min(entriesKept, entries.size());
+    }
   }
 
   // ---- this mount's reads and writes ----

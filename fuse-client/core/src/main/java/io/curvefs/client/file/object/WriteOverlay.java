@@ -32,7 +32,7 @@ public final class WriteOverlay {
   private final FileWriteLock lock;
   final DirtyBlocks active = new DirtyBlocks();
   final SealedBlockQueue pending = new SealedBlockQueue();
-  final ServedExtents served = new ServedExtents();
+  final ServedExtents served;
 
   /**
    * The attribute changes to send with the next commit. There are none unless the file has
@@ -98,6 +98,7 @@ public final class WriteOverlay {
   WriteOverlay(ObjectIoContext store, FileWriteLock lock) {
     this.store = store;
     this.lock = lock;
+    this.served = new ServedExtents(store.servedEntries());
   }
 
   // ---- changes ----

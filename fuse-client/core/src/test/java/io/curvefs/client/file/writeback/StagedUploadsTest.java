@@ -53,6 +53,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongSupplier;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -165,7 +166,8 @@ class StagedUploadsTest {
             background::add,
             null,
             new TailMerger(null, Scheduler.SYSTEM, Runnable::run),
-            null);
+            null,
+            new AtomicLong());
     state =
         new UncommittedFileWrites(
             store, INODE, new FileExtentCache(null, Scheduler.SYSTEM, INODE, null));

@@ -1,0 +1,50 @@
+package io.curvefs.client.file.object;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.client.file.WriteKind;
+import io.curvefs.slice.FileSpans;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.Test;
+
+class ServedExtentsTest {
+  private static final WriteBase BASE = WriteBase.zeros(1);
+
+  private final AtomicLong entries = new AtomicLong();
+
+  private ServedExtents readScattered(int ranges) {
+    ServedExtents file = new ServedExtents(entries);
+    file.setTracked(true);
+    for (long i = 0; i < ranges; i++) {
+      file.onServed(FileSpans.of(2 * i, 2 * i + 1), BASE, 1);
+    }
+    return file;
+  }
+
+  private static WriteBase firstBase(ServedExtents file) {
+    return file.onWritten(0, 1, WriteKind.MAPPED).get(0).value();
+  }
+
+  @Test
+  void the_files_of_a_mount_share_one_limit() {
+    List<ServedExtents> files = new ArrayList<>();
+    for (int i = 0; i < 20; i++) {
+      files.add(readScattered(10_000));
+    }
+    assertThat(entries.get()).isLessThan(270_000);
+    assertThat(firstBase(files.get(0))).isEqualTo(BASE);
+    assertThat(firstBase(files.get(19))).isEqualTo(WriteBase.UNKNOWN);
+
+    files.forEach(file -> file.setTracked(false));
+    assertThat(entries.get()).isZero();
+    assertThat(firstBase(readScattered(10_000))).isEqualTo(BASE);
+  }
+
+  @Test
+  void a_file_keeps_a_few_ranges_however_many_the_others_have() {
+    entries.set(1 << 20);
+    assertThat(firstBase(readScattered(50))).isEqualTo(BASE);
+  }
+}
