@@ -161,7 +161,7 @@ final class BlockMerger {
 
   /**
    * The fallback for full volumes, on which an overwrite must not fail. It is not safe against a
-   * simultaneous write to the block.
+   * simultaneous write to the block, so only the sole writer may extend the file that way.
    *
    * @return whether the file still had its version, so that the block was written
    */
@@ -175,6 +175,10 @@ final class BlockMerger {
             .intents()
             .permitOverwrite(
                 store.meta().groupOf(inode), block.range(), List::of, inode, known.version())) {
+      if (!permit.isOfSoleWriter()
+          && pages.endBefore(block.end() * BLOCK) > known.version().length()) {
+        throw new ErrorCodeException(ErrorCode.ENOSPC);
+      }
       committed.invalidate();
       if (!committed
           .locateToWrite(block.fileBlock(), block.end())

@@ -203,6 +203,24 @@ class SharedBlockTest {
     on.assertHolds(expected);
   }
 
+  @Test
+  void a_second_appender_gets_an_error_on_a_full_volume_and_keeps_its_line() throws IOException {
+    appendAndFlush(on.file, "one ");
+    VolumeFile second = on.openElsewhere();
+    append(second, "three ");
+    on.meta.grow(-200_000);
+    on.pool.releaseSpare(true);
+
+    assertThatThrownBy(second::flush)
+        .isInstanceOfSatisfying(
+            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOSPC));
+    appendAndFlush(on.file, "two ");
+    on.meta.grow(200_000);
+    second.flush();
+
+    assertThat(text()).isEqualTo("one two three ");
+  }
+
   // ---- appends ----
 
   @Test
