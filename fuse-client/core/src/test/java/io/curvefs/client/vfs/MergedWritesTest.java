@@ -2,6 +2,7 @@ package io.curvefs.client.vfs;
 
 import static io.curvefs.client.vfs.WritebackFixture.awaitThat;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIOException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.client.file.ServedData;
@@ -11,6 +12,8 @@ import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.objectstore.fault.FaultyObjectStore;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.slice.FileSpans;
@@ -45,6 +48,7 @@ class MergedWritesTest extends OnLocalMount {
           null);
 
   private final byte[] original = random(1, LENGTH).array();
+  private FaultyObjectStore store;
   private LocalMount other;
   private InodeId file;
   private Host here;
@@ -101,7 +105,9 @@ class MergedWritesTest extends OnLocalMount {
   @BeforeEach
   void openOnBothHosts() throws Exception {
     mount.close();
-    mount = new LocalMount(cluster, fileSystem, LEASED, 64 << 20, UnaryOperator.identity());
+    mount =
+        new LocalMount(
+            cluster, fileSystem, LEASED, 64 << 20, real -> store = new FaultyObjectStore(real, 1));
     vfs = mount.vfs;
     other = new LocalMount(cluster, fileSystem, LEASED, 64 << 20, UnaryOperator.identity());
     vfs.resume();
@@ -166,6 +172,21 @@ class MergedWritesTest extends OnLocalMount {
     there.sync();
     here.store(true);
     assertThat(Arrays.mismatch(here.read(), expected)).as("a read before the sync").isEqualTo(-1);
+    here.sync();
+    assertStored(expected);
+  }
+
+  @Test
+  void a_read_fails_while_a_page_that_hides_another_hosts_sync_cannot_be_merged()
+      throws IOException {
+    byte[] expected = changeAlternately(4);
+    there.store(true);
+    there.sync();
+    store.failOften(FaultyObjectStore.Operation.PUT, 1, ObjectStoreException.Kind.REJECTED);
+    here.store(true);
+
+    assertThatIOException().isThrownBy(here::read);
+    store.heal();
     here.sync();
     assertStored(expected);
   }

@@ -116,9 +116,7 @@ public final class ObjectBackedFileIo implements FileIo {
   @Override
   public int read(ReadPatternTracker stream, long offset, ByteBuffer dst, Attributes attributes)
       throws IOException {
-    if (served.isOvertaken(offset, offset + dst.remaining())) {
-      served.merge();
-    }
+    served.mergeBeforeRead(offset, offset + dst.remaining());
     if (overlay.hasAppended()) {
       return readWithPlacedAppends(stream, offset, dst);
     }

@@ -115,8 +115,25 @@ final class ServedDataTracker implements ServedData {
     }
   }
 
+  /**
+   * Commits the writes if they may hide another host's in a range.
+   *
+   * @throws IOException if they still do, because the read would return replaced bytes
+   */
+  void mergeBeforeRead(long begin, long end) throws IOException {
+    try {
+      if (isOvertaken(begin, end)) {
+        writer.drain();
+      }
+    } catch (IOException e) {
+      if (isOvertaken(begin, end)) {
+        throw e;
+      }
+    }
+  }
+
   /** Commits the writes. A failure is left to the writer's next flush. */
-  void merge() {
+  private void merge() {
     try {
       writer.drain();
     } catch (IOException e) {
