@@ -16,21 +16,21 @@ import java.util.TreeMap;
  * The bases of the bytes of one commit, by chunk. If several blocks have written a byte, the first
  * one's base applies, unless one of them has none.
  */
-record CommitBases(Map<Integer, List<Part<WriteBase>>> chunks) {
+record CommitBases(Map<Integer, List<Part<WriteOrigin>>> chunks) {
   static CommitBases of(List<PendingBlock> blocks) {
-    Map<Integer, List<Part<WriteBase>>> chunks = new TreeMap<>();
+    Map<Integer, List<Part<WriteOrigin>>> chunks = new TreeMap<>();
     if (blocks.stream().allMatch(block -> block.bases() == null)) {
       return new CommitBases(chunks);
     }
-    Map<Integer, RangeMap<Optional<WriteBase>>> written = new TreeMap<>();
+    Map<Integer, RangeMap<Optional<WriteOrigin>>> written = new TreeMap<>();
     for (PendingBlock block : blocks) {
       add(block, written.computeIfAbsent(block.chunk(), index -> new RangeMap<>(Optional.empty())));
     }
     written.forEach(
         (index, bases) -> {
-          for (Part<Optional<WriteBase>> part : bases.within(0, Long.MAX_VALUE)) {
-            WriteBase base = part.value().orElse(WriteBase.NONE);
-            if (!base.equals(WriteBase.NONE)) {
+          for (Part<Optional<WriteOrigin>> part : bases.within(0, Long.MAX_VALUE)) {
+            WriteOrigin base = part.value().orElse(WriteOrigin.NONE);
+            if (!base.equals(WriteOrigin.NONE)) {
               chunks
                   .computeIfAbsent(index, absent -> new ArrayList<>())
                   .add(new Part<>(part.begin(), part.end(), base));
@@ -40,13 +40,13 @@ record CommitBases(Map<Integer, List<Part<WriteBase>>> chunks) {
     return new CommitBases(chunks);
   }
 
-  private static void add(PendingBlock block, RangeMap<Optional<WriteBase>> written) {
-    RangeMap<WriteBase> bases =
-        Optional.ofNullable(block.bases()).orElseGet(() -> new RangeMap<>(WriteBase.NONE));
+  private static void add(PendingBlock block, RangeMap<Optional<WriteOrigin>> written) {
+    RangeMap<WriteOrigin> bases =
+        Optional.ofNullable(block.bases()).orElseGet(() -> new RangeMap<>(WriteOrigin.NONE));
     for (Extent extent : block.extents()) {
       FileSpan span = FileSpans.of(block.chunk(), extent);
-      for (Part<WriteBase> part : bases.within(span.getBegin(), span.getEnd())) {
-        boolean replaces = part.value().equals(WriteBase.NONE);
+      for (Part<WriteOrigin> part : bases.within(span.getBegin(), span.getEnd())) {
+        boolean replaces = part.value().equals(WriteOrigin.NONE);
         written.update(
             part.begin(),
             part.end(),
@@ -55,14 +55,14 @@ record CommitBases(Map<Integer, List<Part<WriteBase>>> chunks) {
     }
   }
 
-  private List<Part<WriteBase>> all() {
+  private List<Part<WriteOrigin>> all() {
     return chunks.values().stream().flatMap(List::stream).toList();
   }
 
   /** Returns the extents of a chunk's known bases. */
   List<Extent> extents(int chunk) {
     List<Extent> extents = new ArrayList<>();
-    for (Part<WriteBase> part : chunks.getOrDefault(chunk, List.of())) {
+    for (Part<WriteOrigin> part : chunks.getOrDefault(chunk, List.of())) {
       Optional.ofNullable(part.value().extent(part.begin(), part.end())).ifPresent(extents::add);
     }
     return extents;

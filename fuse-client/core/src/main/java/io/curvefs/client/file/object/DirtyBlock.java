@@ -25,7 +25,7 @@ public final class DirtyBlock {
   private final DirtyRanges dirty = new DirtyRanges();
 
   /** The bases of the written bytes, by file offset. It is null until one of them has a base. */
-  private @Nullable RangeMap<WriteBase> bases;
+  private @Nullable RangeMap<WriteOrigin> bases;
 
   private final BlockPlacement placement;
 
@@ -43,10 +43,10 @@ public final class DirtyBlock {
   }
 
   /** Records the bases of a write, as far as they lie between two file offsets. */
-  void setBases(long begin, long end, List<RangeMap.Part<WriteBase>> parts) {
-    for (RangeMap.Part<WriteBase> part : parts) {
-      if (bases == null && !part.value().equals(WriteBase.NONE)) {
-        bases = new RangeMap<>(WriteBase.NONE);
+  void setBases(long begin, long end, List<RangeMap.Part<WriteOrigin>> parts) {
+    for (RangeMap.Part<WriteOrigin> part : parts) {
+      if (bases == null && !part.value().equals(WriteOrigin.NONE)) {
+        bases = new RangeMap<>(WriteOrigin.NONE);
       }
       if (bases != null) {
         bases.put(Math.max(begin, part.begin()), Math.min(end, part.end()), part.value());
@@ -54,7 +54,7 @@ public final class DirtyBlock {
     }
   }
 
-  @Nullable RangeMap<WriteBase> bases() {
+  @Nullable RangeMap<WriteOrigin> bases() {
     return bases;
   }
 

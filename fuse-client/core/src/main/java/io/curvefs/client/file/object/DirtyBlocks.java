@@ -119,7 +119,7 @@ final class DirtyBlocks {
       long offset,
       ByteBuffer src,
       int length,
-      List<RangeMap.Part<WriteBase>> bases,
+      List<RangeMap.Part<WriteOrigin>> bases,
       Deque<BufferPage> pages) {
     List<Long> due = new ArrayList<>();
     long end = offset + length;

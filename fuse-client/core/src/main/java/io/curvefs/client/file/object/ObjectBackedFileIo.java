@@ -395,7 +395,7 @@ public final class ObjectBackedFileIo implements FileIo {
       overlay.served().onChangedLocally(after);
     }
     long version = after.dataVersion();
-    overlay.served().onServed(FileSpans.of(offset, end), WriteBase.zeros(version), version);
+    overlay.served().onServed(FileSpans.of(offset, end), WriteOrigin.zeros(version), version);
     chunks.invalidate();
     return Optional.of(after);
   }

@@ -63,7 +63,7 @@ public final class PendingBlock {
   private volatile long restoredMillis = -1;
 
   /** See {@link DirtyBlock#bases}. It no longer changes. */
-  private @Nullable RangeMap<WriteBase> bases;
+  private @Nullable RangeMap<WriteOrigin> bases;
 
   /** Whether the file may get other bytes than the block's; see {@link CommitMerger}. */
   private volatile boolean isMerged;
@@ -393,7 +393,7 @@ public final class PendingBlock {
     return failedAttempt > attempt;
   }
 
-  @Nullable RangeMap<WriteBase> bases() {
+  @Nullable RangeMap<WriteOrigin> bases() {
     return bases;
   }
 

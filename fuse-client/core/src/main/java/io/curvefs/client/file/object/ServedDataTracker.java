@@ -85,12 +85,12 @@ final class ServedDataTracker implements ServedData {
   /** The kernel answers a read beyond the end itself, and programs take the result for zeros. */
   @Override
   public void onEndsAt(long length, long version) {
-    served.onServed(FileSpans.of(length, Long.MAX_VALUE), WriteBase.zeros(version), version);
+    served.onServed(FileSpans.of(length, Long.MAX_VALUE), WriteOrigin.zeros(version), version);
   }
 
   @Override
   public void onReplaced(FileSpan span, long version) {
-    served.onServed(span, WriteBase.UNKNOWN, version);
+    served.onServed(span, WriteOrigin.UNKNOWN, version);
   }
 
   @Override

@@ -45,10 +45,10 @@ final class ServedExtents {
    *     #DIRTY} or {@link #SEALED} before their commit
    * @param isSynced whether a later write(2) follows the change
    */
-  private record Entry(WriteBase base, long since, Change change, boolean isSynced) {
-    static final Entry UNKNOWN = new Entry(WriteBase.UNKNOWN, 0, Change.NONE, false);
+  private record Entry(WriteOrigin base, long since, Change change, boolean isSynced) {
+    static final Entry UNKNOWN = new Entry(WriteOrigin.UNKNOWN, 0, Change.NONE, false);
 
-    Entry with(WriteBase newBase, long newSince) {
+    Entry with(WriteOrigin newBase, long newSince) {
       return new Entry(newBase, newSince, change, isSynced);
     }
 
@@ -121,7 +121,7 @@ final class ServedExtents {
     int before = entries.size();
     if (before - entriesKept
         > (mountEntries.get() > MOUNT_ENTRIES_MAX ? FEW_ENTRIES : ENTRIES_MAX)) {
-      Entry forgotten = Entry.UNKNOWN.with(WriteBase.UNKNOWN, ownUpTo);
+      Entry forgotten = Entry.UNKNOWN.with(WriteOrigin.UNKNOWN, ownUpTo);
       entries.update(0, Long.MAX_VALUE, entry -> entry.since >= SEALED ? entry : forgotten);
       entriesKept = entries.size();
     }
@@ -135,7 +135,7 @@ final class ServedExtents {
   // ---- this mount's reads and writes ----
 
   /** Records committed data that this host has or is about to get. It may be outdated already. */
-  synchronized void onServed(FileSpan span, WriteBase base, long version) {
+  synchronized void onServed(FileSpan span, WriteOrigin base, long version) {
     boolean isOld = version < changedVersion;
     Entry served =
         new Entry(base, version, isOld ? Change.POSSIBLE : Change.NONE, version < syncedVersion);
@@ -146,7 +146,7 @@ final class ServedExtents {
   /** Like {@link #onServed}, for the extents of a chunk, which must not overlap. */
   void onServed(int chunk, List<Extent> extents, long version) {
     for (Extent extent : extents) {
-      onServed(FileSpans.of(chunk, extent), WriteBase.of(chunk, extent, version), version);
+      onServed(FileSpans.of(chunk, extent), WriteOrigin.of(chunk, extent, version), version);
     }
   }
 
@@ -155,7 +155,7 @@ final class ServedExtents {
     update(
         span,
         entry ->
-            entry.since >= SEALED ? entry : Entry.UNKNOWN.with(WriteBase.UNKNOWN, entry.since));
+            entry.since >= SEALED ? entry : Entry.UNKNOWN.with(WriteOrigin.UNKNOWN, entry.since));
   }
 
   /**
@@ -163,16 +163,16 @@ final class ServedExtents {
    * the base of an earlier write in the same dirty block.
    */
   @CanIgnoreReturnValue
-  List<Part<WriteBase>> onWritten(long begin, long end, WriteKind kind) {
+  List<Part<WriteOrigin>> onWritten(long begin, long end, WriteKind kind) {
     if (!isTracked) {
-      return List.of(new Part<>(begin, end, WriteBase.NONE));
+      return List.of(new Part<>(begin, end, WriteOrigin.NONE));
     }
-    List<Part<WriteBase>> bases = new ArrayList<>();
+    List<Part<WriteOrigin>> bases = new ArrayList<>();
     synchronized (this) {
-      WriteBase own = WriteBase.UNKNOWN.at(Math.max(ownUpTo, syncedVersion));
+      WriteOrigin own = WriteOrigin.UNKNOWN.at(Math.max(ownUpTo, syncedVersion));
       for (Part<Entry> part : entries.within(begin, end)) {
         if (replaces(kind, part.value())) {
-          bases.add(new Part<>(part.begin(), part.end(), WriteBase.NONE));
+          bases.add(new Part<>(part.begin(), part.end(), WriteOrigin.NONE));
         } else if (part.value().since != DIRTY) {
           bases.add(new Part<>(part.begin(), part.end(), part.value().base));
         }
@@ -182,7 +182,7 @@ final class ServedExtents {
           entry ->
               replaces(kind, entry)
                   ? new Entry(own, DIRTY, Change.NONE, false)
-                  : entry.with(WriteBase.UNKNOWN.at(entry.base.version()), DIRTY));
+                  : entry.with(WriteOrigin.UNKNOWN.at(entry.base.version()), DIRTY));
     }
     return bases;
   }
@@ -197,7 +197,7 @@ final class ServedExtents {
 
   synchronized void onSealed(PendingBlock block) {
     for (Extent extent : isTracked && !block.isAppend() ? block.extents() : List.<Extent>of()) {
-      WriteBase sealed = WriteBase.of(block.chunk(), extent, 0);
+      WriteOrigin sealed = WriteOrigin.of(block.chunk(), extent, 0);
       update(
           FileSpans.of(block.chunk(), extent),
           entry -> entry.with(sealed.at(entry.base.version()), SEALED));
@@ -211,12 +211,12 @@ final class ServedExtents {
     for (PendingBlock block : isTracked ? blocks : List.<PendingBlock>of()) {
       if (block.isAppend()) {
         long begin = Math.max(0, end - block.id().length());
-        onServed(FileSpans.of(begin, end), WriteBase.UNKNOWN, version);
+        onServed(FileSpans.of(begin, end), WriteOrigin.UNKNOWN, version);
         end = begin;
         continue;
       }
       for (Extent extent : block.extents()) {
-        WriteBase stored = WriteBase.of(block.chunk(), extent, version);
+        WriteOrigin stored = WriteOrigin.of(block.chunk(), extent, version);
         update(
             FileSpans.of(block.chunk(), extent),
             entry ->

@@ -10,7 +10,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 
 class ServedExtentsTest {
-  private static final WriteBase BASE = WriteBase.zeros(1);
+  private static final WriteOrigin BASE = WriteOrigin.zeros(1);
 
   private final AtomicLong entries = new AtomicLong();
 
@@ -23,7 +23,7 @@ class ServedExtentsTest {
     return file;
   }
 
-  private static WriteBase firstBase(ServedExtents file) {
+  private static WriteOrigin firstBase(ServedExtents file) {
     return file.onWritten(0, 1, WriteKind.MAPPED).get(0).value();
   }
 
@@ -35,7 +35,7 @@ class ServedExtentsTest {
     }
     assertThat(entries.get()).isLessThan(270_000);
     assertThat(firstBase(files.get(0))).isEqualTo(BASE);
-    assertThat(firstBase(files.get(19))).isEqualTo(WriteBase.UNKNOWN);
+    assertThat(firstBase(files.get(19))).isEqualTo(WriteOrigin.UNKNOWN);
 
     files.forEach(file -> file.setTracked(false));
     assertThat(entries.get()).isZero();

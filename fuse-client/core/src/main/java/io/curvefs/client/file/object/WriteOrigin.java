@@ -13,29 +13,29 @@ import org.jspecify.annotations.Nullable;
  * @param sliceStart the file offset of the slice's first byte
  * @param version the data includes all changes of other mounts up to this data version
  */
-record WriteBase(@Nullable Extent slice, long sliceStart, long version) {
+record WriteOrigin(@Nullable Extent slice, long sliceStart, long version) {
   /** The write repeats nothing, and replaces all its bytes. */
-  static final WriteBase NONE = new WriteBase(null, 0, Long.MAX_VALUE);
+  static final WriteOrigin NONE = new WriteOrigin(null, 0, Long.MAX_VALUE);
 
-  static final WriteBase UNKNOWN = new WriteBase(null, 0, 0);
+  static final WriteOrigin UNKNOWN = new WriteOrigin(null, 0, 0);
 
-  static WriteBase zeros(long version) {
-    return new WriteBase(Extent.getDefaultInstance(), 0, version);
+  static WriteOrigin zeros(long version) {
+    return new WriteOrigin(Extent.getDefaultInstance(), 0, version);
   }
 
-  static WriteBase of(int chunk, Extent extent, long version) {
+  static WriteOrigin of(int chunk, Extent extent, long version) {
     if (extent.getSlice() == 0) {
       return zeros(version);
     }
     long begin = (long) chunk * ChunkLayout.CHUNK_BYTES + extent.getChunkOffset();
-    return new WriteBase(
+    return new WriteOrigin(
         extent.toBuilder().clearChunkOffset().clearLength().clearSliceOffset().build(),
         begin - extent.getSliceOffset(),
         version);
   }
 
-  WriteBase at(long dataVersion) {
-    return new WriteBase(slice, sliceStart, dataVersion);
+  WriteOrigin at(long dataVersion) {
+    return new WriteOrigin(slice, sliceStart, dataVersion);
   }
 
   /** Returns the extent for a range within one chunk, or null if there is none. */
