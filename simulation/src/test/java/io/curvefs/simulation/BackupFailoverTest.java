@@ -137,6 +137,7 @@ class BackupFailoverTest {
   /** Compares a read with faults to an undisturbed read of the same state, while writes go on. */
   private static void assertNothingIsReadAgain(ScriptedCluster test, PageListener faults)
       throws IOException {
+    test.pause(Duration.ofMinutes(1)); // the rows of finished transactions must not go meanwhile
     SmallPages calm = new SmallPages(test.admin.transport());
     SmallPages disturbed = new SmallPages(test.admin.transport());
     try (MetadataSnapshot reference = take(test, calm);
