@@ -357,7 +357,11 @@ class WarmupJobsTest extends JobsInMemory {
     WarmupJobs first = open();
     WarmupJobStatus ended = run(add(), "/f0");
     tiers.allowed.drainPermits();
-    int id = begin(first, add(), "/");
+    // Transfers in flight finish despite the interruption, so there must be fewer than files.
+    WarmupJobRequest fewThreads =
+        new WarmupJobRequest(
+            WarmupJobKind.ADD, "", add().storage(), 4, 0, false, false, WarmupShare.ALL, 0);
+    int id = begin(first, fewThreads, "/");
     tiers.waiting.await();
     Path crashed = copy(directory.resolve("jobs"), directory.resolve("crashed"));
     Thread closing =
