@@ -25,7 +25,10 @@ final class ServedExtents {
   /** Beyond this, all but the uncommitted ranges become unknown. An entry takes about 200 bytes. */
   private static final int ENTRIES_MAX = 1 << 15;
 
-  /** While the files of a mount have more than this together, each may have only a few. */
+  /**
+   * While the files of a mount have more than this together, each may have only a few, unless
+   * another mount has overwritten a part of it.
+   */
   private static final int MOUNT_ENTRIES_MAX = 1 << 18;
 
   private static final int FEW_ENTRIES = 1 << 7;
@@ -67,6 +70,9 @@ final class ServedExtents {
   private int entriesKept;
 
   private final AtomicLong mountEntries;
+
+  @GuardedBy("this")
+  private boolean hasOtherWriter;
 
   /** Only this mount has changed the file between these two data versions. */
   @GuardedBy("this")
@@ -120,7 +126,7 @@ final class ServedExtents {
     }
     int before = entries.size();
     if (before - entriesKept
-        > (mountEntries.get() > MOUNT_ENTRIES_MAX ? FEW_ENTRIES : ENTRIES_MAX)) {
+        > (mountEntries.get() > MOUNT_ENTRIES_MAX && !hasOtherWriter ? FEW_ENTRIES : ENTRIES_MAX)) {
       Entry forgotten = Entry.UNKNOWN.with(WriteOrigin.UNKNOWN, ownUpTo);
       entries.update(0, Long.MAX_VALUE, entry -> entry.since >= SEALED ? entry : forgotten);
       entriesKept = entries.size();
@@ -256,6 +262,7 @@ final class ServedExtents {
       return; // a lock costs a sole writer no scan
     }
     checkedVersion = !isCertain && span.equals(FileSpans.ALL) ? version : checkedVersion;
+    hasOtherWriter |= isCertain;
     Change change = isCertain ? Change.CERTAIN : Change.POSSIBLE;
     changedVersion = Math.max(changedVersion, version);
     unsynced = FileSpans.around(unsynced, span);

@@ -43,6 +43,17 @@ class ServedExtentsTest {
   }
 
   @Test
+  void a_file_that_another_mount_overwrites_keeps_its_ranges_despite_the_others() {
+    ServedExtents file = readScattered(10_000);
+    file.onChangedElsewhere(FileSpans.of(0, 1), 2, true);
+    entries.addAndGet(1 << 20);
+    file.onServed(FileSpans.of(30_000, 30_001), BASE, 2);
+
+    assertThat(firstBase(file)).isEqualTo(BASE);
+    assertThat(file.isOverwritten(0, 1)).isTrue();
+  }
+
+  @Test
   void a_file_keeps_a_few_ranges_however_many_the_others_have() {
     entries.set(1 << 20);
     assertThat(firstBase(readScattered(50))).isEqualTo(BASE);
