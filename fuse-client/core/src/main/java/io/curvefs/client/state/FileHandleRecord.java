@@ -34,6 +34,7 @@ public record FileHandleRecord(StateRecord record) {
   private static final int ONLY_WRITES = 2;
 
   private static final int APPENDS = 4;
+  private static final int DIRECT = 8;
 
   public static FileHandleRecord add(
       MountState state, InodeId inode, long handle, int generation, boolean writable) {
@@ -109,9 +110,19 @@ public record FileHandleRecord(StateRecord record) {
     return record.get(WRITABLE) != 0;
   }
 
-  /** Narrows what a writable handle is known to do. */
-  public void setAccess(boolean onlyWrites, boolean appends) {
-    record.set(WRITABLE, 1 | (onlyWrites ? ONLY_WRITES : 0) | (appends ? APPENDS : 0));
+  /**
+   * Narrows what a writable handle is known to do.
+   *
+   * @param isDirect whether the reply to its open has made it bypass the page cache
+   */
+  public void setAccess(boolean onlyWrites, boolean appends, boolean isDirect) {
+    record.set(
+        WRITABLE,
+        1 | (onlyWrites ? ONLY_WRITES : 0) | (appends ? APPENDS : 0) | (isDirect ? DIRECT : 0));
+  }
+
+  public boolean isDirect() {
+    return (record.get(WRITABLE) & DIRECT) != 0;
   }
 
   public boolean mayRead() {

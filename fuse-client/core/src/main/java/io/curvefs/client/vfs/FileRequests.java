@@ -195,7 +195,8 @@ public final class FileRequests {
                 (flags & ACCESS_MODE) == WRITE_ONLY ? null : () -> vfs.reads().lastKnown(open),
                 appendsDirectly(flags));
     if (open.saved != null && (flags & ACCESS_MODE) != READ_ONLY) {
-      open.saved.setAccess((flags & ACCESS_MODE) == WRITE_ONLY, (flags & APPEND) != 0);
+      open.saved.setAccess(
+          (flags & ACCESS_MODE) == WRITE_ONLY, (flags & APPEND) != 0, reply.isDirect());
     }
     files.remoteChanges.onOpened(open, reply.keepPages());
     return reply;
@@ -272,7 +273,8 @@ public final class FileRequests {
           write.inode, write.offset, write.offset + src.remaining());
       return cache.io().writeBuffered(request, vfs.state().currentRequest().isResent()).bytes();
     }
-    if (write.has(DIRECT) && !request.appends()) {
+    boolean isDirectHandle = open.saved != null && open.saved.isDirect();
+    if (write.has(DIRECT) && !request.appends() && !isDirectHandle) {
       return cache.io().write(request).bytes();
     }
     // For a direct handle, the kernel does not drop cached pages, remove file capabilities or

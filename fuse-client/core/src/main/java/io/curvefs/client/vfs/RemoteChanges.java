@@ -187,7 +187,7 @@ final class RemoteChanges {
       watches.widen(inode, watch, widening, () -> catchUp(inode, watch));
       cache.dropPagesBriefly(inode);
     }
-    access.setAccess(!access.mayRead(), /* appends= */ false);
+    access.setAccess(!access.mayRead(), /* appends= */ false, access.isDirect());
   }
 
   /** Must precede each write that leaves its data in the kernel's cache. */

@@ -133,7 +133,12 @@ class DirectAppendTest extends OnLocalMount {
   }
 
   @ParameterizedTest
-  @ValueSource(ints = {FLAGS, OpenFlags.READ_WRITE | OpenFlags.APPEND | OpenFlags.DIRECT})
+  @ValueSource(
+      ints = {
+        FLAGS,
+        OpenFlags.READ_WRITE | OpenFlags.APPEND | OpenFlags.DIRECT,
+        OpenFlags.WRITE_ONLY | OpenFlags.DIRECT // fcntl(2) has changed the flags
+      })
   void a_synchronous_write_is_committed_before_its_reply(int flags) throws IOException {
     append(0, flags);
     assertThat(vfs.dirtyFiles()).isOne();
