@@ -240,7 +240,7 @@ public final class ObjectBackedFileIo implements FileIo {
 
   @Override
   public void setAppending(boolean isAppending) {
-    written.unfinished.setAppending(isAppending);
+    written.setAppending(isAppending);
   }
 
   @Override

@@ -68,7 +68,7 @@ public final class UncommittedFileWrites {
   final CommitOrder order;
   final ConflictState conflicts = new ConflictState();
   final DirtyDataRetryPolicy retry;
-  final UnfinishedAppend unfinished;
+  private final UnfinishedAppend unfinished;
 
   /** The write-back state of the file. It is null unless the file uses write-back. */
   @GuardedBy("lock")
@@ -140,6 +140,11 @@ public final class UncommittedFileWrites {
     synchronized (lock) {
       overlay.served.setTracked(false);
     }
+  }
+
+  /** See {@link UnfinishedAppend#setAppending}. */
+  void setAppending(boolean isAppending) {
+    unfinished.setAppending(isAppending);
   }
 
   void setDurabilityListener(DurabilityListener listener) {
