@@ -296,7 +296,7 @@ public final class FileRequests {
       AppendPart part =
           new AppendPart(
               write.mayContinue(bytes, cache.kernel().pageBytes()),
-              write.usesPageCache || (write.flags & ACCESS_MODE) == READ_WRITE);
+              write.usesPageCache || (write.flags & ACCESS_MODE) == READ_WRITE ? write.offset : -1);
       if (part.isShown()) {
         cache.io().beforeShownAppend(handle, write.offset);
       }

@@ -1,10 +1,12 @@
 package io.curvefs.client.vfs;
 
 import static io.curvefs.client.vfs.WritebackFixture.awaitThat;
+import static java.nio.charset.StandardCharsets.US_ASCII;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIOException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.file.ServedData;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
@@ -163,6 +165,27 @@ class MergedWritesTest extends OnLocalMount {
     }
     assertThat(mount.namespace.chunks(file, 0, 1).getChunks(0).getChunk().getExtentsCount())
         .isLessThan(200);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"true, true", "true, false", "false, false"})
+  void a_mapped_page_does_not_repeat_an_append_at_its_provisional_offset(
+      boolean hasOtherAppender, boolean isCommittedFirst) throws IOException {
+    String others = hasOtherAppender ? "the other host's line\n" : "";
+    vfs.writes().append(here.handle, US_ASCII.encode("own line\n"), new AppendPart(false, LENGTH));
+    if (hasOtherAppender) {
+      other.vfs.writes().append(there.handle, US_ASCII.encode(others));
+      there.sync();
+    }
+    if (isCommittedFirst) {
+      here.sync();
+    }
+    vfs.writes().writePages(here.handle, LENGTH - 3, US_ASCII.encode("newown line\n"), false);
+    here.sync();
+
+    ByteBuffer end = ByteBuffer.allocate(100);
+    vfs.requests().read(here.io(LENGTH - 3), end);
+    assertThat(US_ASCII.decode(end.flip()).toString()).isEqualTo("new" + others + "own line\n");
   }
 
   @Test

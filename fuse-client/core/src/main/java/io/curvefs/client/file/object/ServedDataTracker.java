@@ -85,7 +85,8 @@ final class ServedDataTracker implements ServedData {
   /** The kernel answers a read beyond the end itself, and programs take the result for zeros. */
   @Override
   public void onEndsAt(long length, long version) {
-    served.onServed(FileSpans.of(length, Long.MAX_VALUE), WriteOrigin.zeros(version), version);
+    long end = Math.max(length, written.overlay().endOfAppendsAfter(version));
+    served.onServed(FileSpans.of(end, Long.MAX_VALUE), WriteOrigin.zeros(version), version);
   }
 
   @Override

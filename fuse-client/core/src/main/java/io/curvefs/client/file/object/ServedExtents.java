@@ -2,13 +2,16 @@ package io.curvefs.client.file.object;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.file.WriteKind;
 import io.curvefs.client.file.object.RangeMap.Part;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileSpan;
 import io.curvefs.slice.FileSpans;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Deque;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.UnaryOperator;
@@ -60,7 +63,18 @@ final class ServedExtents {
     }
   }
 
+  /** Consecutive appended bytes, and where the kernel may have cached them; -1 if nowhere. */
+  private record Appended(long shownAt, long bytes) {
+    Appended after(long skipped) {
+      return new Appended(shownAt < 0 ? -1 : shownAt + skipped, bytes - skipped);
+    }
+  }
+
   private volatile boolean isTracked;
+
+  /** The appends that are not sealed yet, oldest first. */
+  @GuardedBy("this")
+  private final Deque<Appended> appended = new ArrayDeque<>();
 
   @GuardedBy("this")
   private RangeMap<Entry> entries = new RangeMap<>(Entry.UNKNOWN);
@@ -117,6 +131,7 @@ final class ServedExtents {
     mountEntries.addAndGet(1 - entries.size());
     entries = new RangeMap<>(Entry.UNKNOWN);
     entriesKept = 0;
+    appended.clear();
   }
 
   @GuardedBy("this")
@@ -156,7 +171,7 @@ final class ServedExtents {
     }
   }
 
-  /** Records data at a place that is not known yet, or of which the extents are not. */
+  /** Records data of which the extents are not known. */
   synchronized void forget(FileSpan span) {
     update(
         span,
@@ -201,8 +216,60 @@ final class ServedExtents {
     };
   }
 
+  /** Records an append with its provisional offset; see {@link AppendPart#shownAt}. */
+  synchronized void onAppended(long offset, long bytes, long shownAt) {
+    markAppended(FileSpans.of(offset, offset + bytes));
+    Appended last = appended.peekLast();
+    boolean continues = last != null && last.after(last.bytes).shownAt == shownAt;
+    appended.add(
+        last != null && continues
+            ? new Appended(appended.removeLast().shownAt, last.bytes + bytes)
+            : new Appended(shownAt, bytes));
+  }
+
+  /**
+   * An append leaves the bases of its range, because it may not be in the kernel's pages there. It
+   * is a change like another mount's, which each later write(2) follows.
+   */
+  @GuardedBy("this")
+  private void markAppended(FileSpan span) {
+    update(
+        span,
+        entry ->
+            entry.since >= SEALED
+                ? entry
+                : new Entry(entry.base.at(0), entry.since, entry.change, true));
+  }
+
+  /**
+   * A mapped page repeats an append where the kernel has cached it, wherever its commit puts it.
+   */
+  @GuardedBy("this")
+  private void onAppendsSealed(PendingBlock block) {
+    Extent slice = WriteOrigin.of(block.chunk(), block.extents().get(0), 0).slice();
+    for (long done = 0; done < block.id().length() && !appended.isEmpty(); ) {
+      Appended part = appended.removeFirst();
+      long bytes = Math.min(part.bytes, block.id().length() - done);
+      if (bytes < part.bytes) {
+        appended.addFirst(part.after(bytes));
+      }
+      if (part.shownAt >= 0) {
+        WriteOrigin base = new WriteOrigin(slice, part.shownAt - done, 0);
+        update(
+            FileSpans.of(part.shownAt, part.shownAt + bytes),
+            entry ->
+                entry.since >= SEALED ? entry : new Entry(base, entry.since, Change.NONE, true));
+      }
+      done += bytes;
+    }
+  }
+
   synchronized void onSealed(PendingBlock block) {
-    for (Extent extent : isTracked && !block.isAppend() ? block.extents() : List.<Extent>of()) {
+    if (isTracked && block.isAppend()) {
+      onAppendsSealed(block);
+      return;
+    }
+    for (Extent extent : isTracked ? block.extents() : List.<Extent>of()) {
       WriteOrigin sealed = WriteOrigin.of(block.chunk(), extent, 0);
       update(
           FileSpans.of(block.chunk(), extent),
@@ -217,7 +284,7 @@ final class ServedExtents {
     for (PendingBlock block : isTracked ? blocks : List.<PendingBlock>of()) {
       if (block.isAppend()) {
         long begin = Math.max(0, end - block.id().length());
-        onServed(FileSpans.of(begin, end), WriteOrigin.UNKNOWN, version);
+        markAppended(FileSpans.of(begin, end));
         end = begin;
         continue;
       }

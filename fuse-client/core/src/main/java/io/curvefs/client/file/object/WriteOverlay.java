@@ -10,7 +10,6 @@ import io.curvefs.id.SliceId;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
-import io.curvefs.slice.FileSpans;
 import java.nio.ByteBuffer;
 import java.util.Deque;
 import java.util.List;
@@ -118,7 +117,7 @@ public final class WriteOverlay {
       showsAppends = append.isShown();
       due = active.append(offset, src, length, append.mayContinue(), pages);
       if (served.isTracked()) {
-        served.forget(FileSpans.of(offset, offset + length));
+        served.onAppended(offset, length, append.shownAt());
       }
     } else {
       due = active.put(offset, src, length, served.onWritten(offset, offset + length, kind), pages);
@@ -213,7 +212,15 @@ public final class WriteOverlay {
   void trackServed() {
     assert Thread.holdsLock(lock);
     served.setTracked(true);
-    pending.all().forEach(served::onSealed);
+    for (PendingBlock block : pending.all()) {
+      if (block.isAppend()) {
+        served.onAppended(block.fileStart(), block.id().length(), -1);
+      }
+      served.onSealed(block);
+    }
+    if (active.areAppends()) {
+      served.onAppended(active.end() - active.bytes(), active.bytes(), -1);
+    }
     active.forEachRange(span -> served.onWritten(span.getBegin(), span.getEnd(), WriteKind.PLAIN));
   }
 
@@ -358,6 +365,17 @@ public final class WriteOverlay {
         writtenEnd = length; // or the file would seem to shrink during their commit
       }
       return placedVersion > committed.dataVersion() ? Math.max(length, placedEnd) : length;
+    }
+  }
+
+  /** Returns where the appends may end that a data version lacks; 0 if it lacks none. */
+  long endOfAppendsAfter(long version) {
+    if (!hasAppended) {
+      return 0;
+    }
+    synchronized (lock) {
+      return Math.max(
+          hasUncommittedAppends() ? writtenEnd : 0, placedVersion > version ? placedEnd : 0);
     }
   }
 

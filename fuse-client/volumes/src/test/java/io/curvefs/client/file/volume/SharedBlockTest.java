@@ -44,7 +44,7 @@ class SharedBlockTest {
   }
 
   private void append(VolumeFile file, byte[] bytes) throws IOException {
-    append(file, bytes, new AppendPart(false, true));
+    append(file, bytes, new AppendPart(false, 0));
   }
 
   private void append(VolumeFile file, byte[] bytes, AppendPart part) throws IOException {
@@ -266,7 +266,7 @@ class SharedBlockTest {
   void a_small_step_does_not_divide_a_write() throws IOException {
     on.store.sharedFiles().add(INODE);
     append(on.file, filled(1 << 19, 1));
-    append(on.file, filled(1 << 19, 2), new AppendPart(true, true));
+    append(on.file, filled(1 << 19, 2), new AppendPart(true, 0));
     on.file.setAppending(true);
     append(on.file, filled(100, 2));
     on.file.setAppending(false);
@@ -322,7 +322,7 @@ class SharedBlockTest {
   @Test
   void a_background_commit_leaves_out_a_write_whose_rest_is_outstanding() throws IOException {
     append(on.file, "one ");
-    append(on.file, "thr".getBytes(US_ASCII), new AppendPart(true, true));
+    append(on.file, "thr".getBytes(US_ASCII), new AppendPart(true, 0));
     on.file.setAppending(true);
     on.file.writes.flushOlderThan(Duration.ZERO);
     on.await(() -> on.meta.attributes(INODE).length() > 0);
@@ -336,7 +336,7 @@ class SharedBlockTest {
 
   @Test
   void a_flush_includes_a_write_that_could_have_continued() throws IOException {
-    append(on.file, "one ".getBytes(US_ASCII), new AppendPart(true, true));
+    append(on.file, "one ".getBytes(US_ASCII), new AppendPart(true, 0));
     on.file.flush();
 
     assertThat(text()).isEqualTo("one ");
