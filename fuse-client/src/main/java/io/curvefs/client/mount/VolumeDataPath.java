@@ -20,7 +20,6 @@ import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.Stream;
 
 /** The data path for files stored on volumes, which are read and written in place. Thread-safe. */
 final class VolumeDataPath implements DataPath {
@@ -133,7 +132,7 @@ final class VolumeDataPath implements DataPath {
 
   @Override
   public List<String> warnings() {
-    return Stream.concat(contents.mappingWarnings().stream(), caches.warnings().stream()).toList();
+    return caches.warnings();
   }
 
   @Override

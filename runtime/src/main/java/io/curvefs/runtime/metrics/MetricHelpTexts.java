@@ -89,7 +89,6 @@ final class MetricHelpTexts {
       curvefs.volume.bytes.read Bytes read from the volumes, read-ahead included.
       curvefs.volume.bytes.written Bytes written to the volumes.
       curvefs.volume.bytes.discarded Bytes of freed space discarded on the volumes.
-      curvefs.volume.mappings.exclusive CurveBS volumes that this host has mapped exclusively, which is unsafe.
       curvefs.volume.space.wait.seconds Time that writes waited for freed blocks.
       curvefs.volume.blocks.reserved Blocks that this mount has reserved and not used yet.
       curvefs.buffer.bytes.used Bytes of the page pool in use by writes, reads and the memory tier.

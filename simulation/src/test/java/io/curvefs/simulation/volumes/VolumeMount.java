@@ -65,7 +65,7 @@ final class VolumeMount {
             namespace,
             meta,
             (number, timeout) -> gateway.open(process, timeout),
-            new HostIdentity(List.of(process.name()), "boot" + boot),
+            new HostIdentity(process.name(), "boot" + boot),
             DataMount.newBuffer(process),
             COMMIT_AGE,
             kernelCache,

@@ -2,7 +2,6 @@ package io.curvefs.space.device;
 
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.util.Optional;
 
 /**
  * A volume: {@link #size} bytes that are read and written in whole blocks of {@link #BLOCK_BYTES}.
@@ -124,14 +123,6 @@ public interface BlockDevice extends ReadableDevice, AutoCloseable {
    */
   default boolean holdsMapping() {
     return false;
-  }
-
-  /**
-   * Returns a warning, with its fix, if this host has mapped the device in a way that is unsafe to
-   * share.
-   */
-  default Optional<String> mappingWarning() {
-    return Optional.empty();
   }
 
   /** Closes the device without flushing it. In-flight operations fail with an IOException. */

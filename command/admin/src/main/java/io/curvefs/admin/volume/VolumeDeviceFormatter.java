@@ -71,9 +71,6 @@ final class VolumeDeviceFormatter implements AutoCloseable {
         }
         BlockDevice device = BlockDeviceFactory.open(uri, DeviceOptions.DEFAULT.onlyUnused());
         opened.devices.put(uri, device);
-        device
-            .mappingWarning()
-            .ifPresent(warning -> System.err.println("curvefs: warning: " + warning));
         if (device.size() < BYTES_MIN) {
           throw new IOException(
               device.name()

@@ -88,11 +88,8 @@ public final class Rules {
     Rule locks = new Rule(waitsForMount() && job.lockShare() > TIER_SHARE_MIN, this::lockWaits);
     Rule distance = new Rule(waitsForDistantMetadata() || waitsForDistantStore(), this::distance);
     Rule uploads = new Rule(mayWaitForUploads(), this::uploadWaits);
-    Rule mapping =
-        new Rule(run.peak("curvefs.volume.mappings.exclusive") > 0, Rules::exclusiveMapping);
     return Stream.of(
-            apply(List.of(mapping, locks, uploads, distance)),
-            found.isEmpty() ? apply(symptoms) : found)
+            apply(List.of(locks, uploads, distance)), found.isEmpty() ? apply(symptoms) : found)
         .flatMap(List::stream)
         .toList();
   }
@@ -153,14 +150,6 @@ public final class Rules {
   private boolean mayWaitForUploads() {
     return run.peak("curvefs.writeback.readers.waiting") > 0
         && (waitsFor(ServiceTier.METADATA) || (waitsForMount() && isStalled()));
-  }
-
-  private static Finding exclusiveMapping() {
-    return new Finding(
-        "exclusive_mapping",
-        "A CurveBS volume is mapped without --no-exclusive",
-        "This host can read zeros where other hosts have written.",
-        "Map it again with 'curve-nbd map --no-exclusive'. The mount's log names the device.");
   }
 
   public static Finding lostFiles(String resumeCommand) {

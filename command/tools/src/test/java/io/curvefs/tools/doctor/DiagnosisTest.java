@@ -467,15 +467,6 @@ class DiagnosisTest {
   }
 
   @Test
-  void an_exclusive_mapping_is_reported_before_the_other_findings() {
-    metrics.put("curvefs.volume.mappings.exclusive", 1.0);
-    assertThat(findings(waitingFor(ServiceTier.WRITES)))
-        .containsExactly("exclusive_mapping", "slow_writes");
-    assertThat(ReportText.render(diagnose(waitingFor(ServiceTier.WRITES))))
-        .contains("--no-exclusive");
-  }
-
-  @Test
   void a_journal_in_memory_is_noted() {
     assertThat(ReportText.render(diagnose(waitingFor(ServiceTier.STORE)))).doesNotContain("tmpfs");
     metrics.put("curvefs.writeback.journal.volatile", 1.0);

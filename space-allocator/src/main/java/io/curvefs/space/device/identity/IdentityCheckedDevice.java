@@ -7,7 +7,6 @@ import io.curvefs.space.device.UnansweredWriteListener;
 import io.curvefs.space.device.UnusableDeviceException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
@@ -146,11 +145,6 @@ public final class IdentityCheckedDevice implements BlockDevice {
   @Override
   public boolean holdsMapping() {
     return device.holdsMapping();
-  }
-
-  @Override
-  public Optional<String> mappingWarning() {
-    return device.mappingWarning();
   }
 
   @Override

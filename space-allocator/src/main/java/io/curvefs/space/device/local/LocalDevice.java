@@ -7,6 +7,7 @@ import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.DeviceRange;
 import io.curvefs.space.device.UnansweredWriteListener;
+import io.curvefs.space.device.UnusableDeviceException;
 import io.curvefs.space.device.flush.FlushCoalescer;
 import io.curvefs.space.device.flush.UnflushedWriteTracker;
 import java.io.IOException;
@@ -14,7 +15,6 @@ import java.lang.ref.Reference;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.slf4j.Logger;
@@ -63,7 +63,6 @@ public final class LocalDevice implements BlockDevice {
 
   private final DescriptorIo transfers;
   private final boolean cached;
-  private final boolean isMappedExclusively;
   private final BlockingIoPool ioPool;
   private final AioReader reads;
   private final long flushNanosMax;
@@ -92,7 +91,6 @@ public final class LocalDevice implements BlockDevice {
     this.descriptor = descriptor;
     this.size = sizeOf(descriptor);
     this.cached = caching == CacheMode.PAGES;
-    this.isMappedExclusively = mapping.isExclusive();
     this.transfers = new DescriptorIo(name, descriptor, !cached);
     this.ioPool = new BlockingIoPool(name, options.timeout(), options.leaseNanos());
     this.flushNanosMax = options.flushTimeout().toNanos();
@@ -116,6 +114,7 @@ public final class LocalDevice implements BlockDevice {
    * Opens a block device.
    *
    * @param name the device's name for messages
+   * @throws UnusableDeviceException if this host has mapped it in a way that is unsafe to share
    */
   public static LocalDevice block(String name, Path path, DeviceOptions options)
       throws IOException {
@@ -130,6 +129,12 @@ public final class LocalDevice implements BlockDevice {
   static LocalDevice block(String name, Path path, DeviceOptions options, Path root)
       throws IOException {
     NbdMapping mapping = Files.exists(path) ? NbdMapping.of(root, path) : NbdMapping.NONE;
+    if (mapping.isExclusive()) {
+      throw new UnusableDeviceException(
+          name
+              + " is mapped without --no-exclusive, so this host could read zeros where other hosts"
+              + " have written: map it again with 'curve-nbd map --no-exclusive'.");
+    }
     return open(name, path, LocalDeviceKind.BLOCK, CacheMode.DIRECT, mapping, options);
   }
 
@@ -309,16 +314,6 @@ public final class LocalDevice implements BlockDevice {
   @Override
   public boolean holdsMapping() {
     return kind == LocalDeviceKind.BLOCK;
-  }
-
-  @Override
-  public Optional<String> mappingWarning() {
-    return isMappedExclusively
-        ? Optional.of(
-            name
-                + " is mapped without --no-exclusive, so this host can read zeros where other hosts"
-                + " have written: map it again with 'curve-nbd map --no-exclusive'")
-        : Optional.empty();
   }
 
   @Override

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
-import io.curvefs.space.device.identity.IdentityCheckedDevice;
+import io.curvefs.space.device.UnusableDeviceException;
 import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.device.testing.Blocks;
 import io.curvefs.space.device.testing.LoopDevice;
@@ -92,13 +92,13 @@ class NbdMappingTest {
   void a_curve_volume_is_not_discarded() throws IOException {
     servedBy("/usr/bin/curve-nbd", "map", "--no-exclusive", "cbd:pool//vol_user_");
     check(false);
-    servedBy("curve-nbd", "--timeout=120", "map", "cbd:pool//vol_user_");
+    servedBy("curve-nbd", "--timeout=120", "map", "--no-exclusive", "cbd:pool//vol_user_");
     check(false);
   }
 
   @Test
   void so_is_what_lies_on_one() throws IOException {
-    servedBy("curve-nbd", "map", "cbd:pool//vol_user_", "--timeout", "300");
+    servedBy("curve-nbd", "map", "cbd:pool//vol_user_", "--no-exclusive", "--timeout", "300");
     leadsTo(Files.createDirectory(nbd.resolve("nbd0p1")));
     check(false);
     Path logical = root.resolve("sys/devices/virtual/block/dm-0/slaves");
@@ -137,21 +137,19 @@ class NbdMappingTest {
   }
 
   @Test
-  void only_a_curve_mapping_that_is_known_to_be_exclusive_has_a_warning() throws IOException {
+  void only_a_curve_mapping_that_is_known_to_be_exclusive_is_refused() throws IOException {
     servedBy("curve-nbd", "map", "--no-exclusive", "cbd:pool//vol_user_");
-    assertThat(warning()).isEmpty();
+    open().close();
     servedBy("nbd-client", "host", "/dev/nbd0");
-    assertThat(warning()).isEmpty();
+    open().close();
     servedBy("curve-nbd", "map", "cbd:pool//vol_user_");
-    assertThat(warning()).contains(loop.uri(), "--no-exclusive");
+    assertThatThrownBy(this::open)
+        .isInstanceOf(UnusableDeviceException.class)
+        .hasMessageContainingAll(loop.uri(), "--no-exclusive");
+    leadsTo(Files.createDirectory(nbd.resolve("nbd0p1")));
+    assertThatThrownBy(this::open).isInstanceOf(UnusableDeviceException.class);
     namespace("pid:[4026532200]");
-    assertThat(warning()).isEmpty();
-  }
-
-  private String warning() throws IOException {
-    try (BlockDevice device = IdentityCheckedDevice.of(open(), DeviceOptions.DEFAULT)) {
-      return device.mappingWarning().orElse("");
-    }
+    open().close();
   }
 
   @Test

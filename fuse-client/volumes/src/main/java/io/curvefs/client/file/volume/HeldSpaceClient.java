@@ -68,17 +68,15 @@ public final class HeldSpaceClient implements WriteIntentStore {
 
   /** Releases the space of this host's earlier boots, and returns it. */
   List<HostHold> releaseEarlierBoots(HostIdentity self) throws ErrorCodeException {
-    List<HostHold> released = new ArrayList<>();
-    for (String machine : self.machines()) {
-      released.addAll(
-          release(
-              machine,
-              hold ->
-                  !hold.getHasSession()
-                      && hold.getHost().getName().equals(meta.host())
-                      && !hold.getHost().getBoot().equals(self.boot())));
+    if (self.machine().isEmpty()) {
+      return List.of(); // a request without one lists the holds of all machines
     }
-    return released;
+    return release(
+        self.machine(),
+        hold ->
+            !hold.getHasSession()
+                && hold.getHost().getName().equals(meta.host())
+                && !hold.getHost().getBoot().equals(self.boot()));
   }
 
   private List<HostHold> release(String machine, Predicate<WriterHold> isOver)

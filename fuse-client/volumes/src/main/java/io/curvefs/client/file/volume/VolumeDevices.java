@@ -240,7 +240,6 @@ final class VolumeDevices implements AutoCloseable {
 
   private void install(OpenVolume volume) {
     open.put(volume.number, volume);
-    volume.device.mappingWarning().ifPresent(log::warn);
     if (reopenExecutor.isShutdown()) { // closed meanwhile
       volume.device.close();
     } else if (volume.device.holdsMapping()) {
@@ -353,12 +352,6 @@ final class VolumeDevices implements AutoCloseable {
       }
     }
     return failed;
-  }
-
-  List<String> mappingWarnings() {
-    return open.values().stream()
-        .flatMap(volume -> volume.device.mappingWarning().stream())
-        .toList();
   }
 
   /** Makes the failed volumes count as working until their next error. */

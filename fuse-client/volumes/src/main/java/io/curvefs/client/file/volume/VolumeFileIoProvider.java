@@ -18,7 +18,6 @@ import io.curvefs.runtime.time.PoolShutdown;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.time.Duration;
-import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
@@ -207,11 +206,6 @@ public final class VolumeFileIoProvider implements FileIoProvider {
   /** Returns the number of blocks that this mount has reserved and not used. */
   public long blocksReserved() {
     return pools.values().stream().mapToLong(ReservedBlockPool::blocks).sum();
-  }
-
-  /** Returns a warning for each open volume that this host has mapped unsafely. */
-  public List<String> mappingWarnings() {
-    return devices.mappingWarnings();
   }
 
   double spaceWaitSeconds() {

@@ -25,8 +25,6 @@ public final class VolumeMeters {
     FunctionCounter.builder(
             "curvefs.volume.space.wait.seconds", contents, VolumeFileIoProvider::spaceWaitSeconds)
         .register(registry);
-    Gauge.builder("curvefs.volume.mappings.exclusive", contents, it -> it.mappingWarnings().size())
-        .register(registry);
     Gauge.builder("curvefs.volume.blocks.reserved", contents, VolumeFileIoProvider::blocksReserved)
         .register(registry);
   }
