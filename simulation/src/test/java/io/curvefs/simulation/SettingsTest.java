@@ -19,6 +19,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
 
 /** A setting is in force when the wait of its command returns, or the wait names who lags. */
@@ -29,7 +30,10 @@ class SettingsTest {
   private static List<String> await(ScriptedCluster test) throws IOException {
     List<String> warnings = new ArrayList<>();
     try (var client = test.admin.forCommands()) {
+      AtomicBoolean fails = new AtomicBoolean();
+      client.onUnconfirmedChange(() -> fails.set(true));
       new SettingsWait(client, warnings::add).forServersAndMounts(NAME);
+      assertThat(fails.get()).as("the command fails").isEqualTo(!warnings.isEmpty());
     }
     return warnings;
   }

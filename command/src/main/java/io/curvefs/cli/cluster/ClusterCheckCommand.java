@@ -19,7 +19,7 @@ import picocli.CommandLine.Option;
           + " rows. A damaged replica is repaired automatically. The servers also run this check"
           + " weekly, at a lower rate. If you interrupt the command, they finish the check.",
       "Exits with 1 if a replica is damaged, was repaired during the check, differs from the"
-          + " others, or could not be checked. Servers older than 0.9 are only named."
+          + " others, or could not be checked."
     })
 final class ClusterCheckCommand extends MetaServerRequestCommand {
   /** At a lower rate, the pause after one block could look like a stalled check. */

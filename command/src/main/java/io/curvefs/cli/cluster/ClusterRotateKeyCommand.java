@@ -70,7 +70,7 @@ final class ClusterRotateKeyCommand extends MetaServerRequestCommand {
     try (AdminClient client = connect()) {
       if (end) {
         client.callCoordinator(CoordinateRequest.newBuilder().setEndGrace(true));
-        new SettingsWait(client).forServersAndMounts("");
+        new SettingsWait(client).forRevocation();
         System.out.println(
             "the grace period has ended. Holders of old tokens may still have the bucket keys:"
                 + " rotate them now, with 'curvefs fs set'");

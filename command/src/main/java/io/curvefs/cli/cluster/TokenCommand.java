@@ -267,7 +267,7 @@ final class TokenCommand {
         // first, because the command may revoke its own token
         List<String> warnings = SourceTokenWarnings.find(client, "", token -> token == id);
         client.callCoordinator(CoordinateRequest.newBuilder().setRevokeToken(id));
-        new SettingsWait(client).forServersAndMounts("");
+        new SettingsWait(client).forRevocation();
         SourceTokenWarnings.print(warnings);
       }
       System.out.println("token " + AccessToken.idText(id) + " is revoked");

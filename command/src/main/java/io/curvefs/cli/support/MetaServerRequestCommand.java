@@ -57,6 +57,8 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
 
   @Spec private @Nullable CommandSpec spec;
 
+  private volatile boolean hasUnconfirmedChange;
+
   /**
    * Returns an option's value, which may also precede the subcommand: {@code cluster --meta X
    * check} uses X.
@@ -103,7 +105,15 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
   }
 
   public AdminClient connect() {
-    return new AdminClient(metaservers(), ClientCredentials.of(tokens(), targetFileSystem()));
+    AdminClient client =
+        new AdminClient(metaservers(), ClientCredentials.of(tokens(), targetFileSystem()));
+    client.onUnconfirmedChange(() -> hasUnconfirmedChange = true);
+    return client;
+  }
+
+  /** Whether this command has stored a change that some host may not follow yet. */
+  boolean hasUnconfirmedChange() {
+    return hasUnconfirmedChange;
   }
 
   /**

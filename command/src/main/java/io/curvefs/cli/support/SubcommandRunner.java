@@ -25,6 +25,9 @@ import picocli.CommandLine.UnmatchedArgumentException;
 
 /** Parses the command line and runs a subcommand of a program. */
 public final class SubcommandRunner {
+  /** The exit status of a command whose change is stored, but not yet in force on every host. */
+  private static final int UNCONFIRMED = 3;
+
   private final Class<?> program;
 
   /** Creates a runner for the class whose annotation lists the subcommands. */
@@ -147,6 +150,15 @@ public final class SubcommandRunner {
     return CommandLine.ExitCode.USAGE;
   }
 
+  private static boolean hasUnconfirmedChange(CommandLine.ParseResult parsed) {
+    return parsed.asCommandLineList().stream()
+        .map(line -> line.getCommandSpec().userObject())
+        .anyMatch(
+            command ->
+                command instanceof MetaServerRequestCommand request
+                    && request.hasUnconfirmedChange());
+  }
+
   private static String[] version() {
     return new String[] {"curvefs " + BuildVersion.text()};
   }
@@ -187,7 +199,8 @@ public final class SubcommandRunner {
         .setExecutionStrategy(
             parsed -> {
               EmptyPathCheck.check(parsed);
-              return new CommandLine.RunLast().execute(parsed);
+              int status = new CommandLine.RunLast().execute(parsed);
+              return status == 0 && hasUnconfirmedChange(parsed) ? UNCONFIRMED : status;
             })
         .registerConverter(Path.class, FileNameCodec::path)
         .setUsageHelpWidth(110)

@@ -122,7 +122,10 @@ class ClusterRotateKeyTest {
         awaitStatus(cluster, "clients that use one: 0\n");
 
         cluster.metaserver(3).stop();
-        cluster.members("rotate-key", "--end").ok();
+        Shell.Result ended = cluster.members("rotate-key", "--end");
+        assertThat(ended.exit()).as("stored, but not confirmed").isEqualTo(3);
+        assertThat(ended.err()).contains("not yet confirmed by metaserver 3");
+        assertThat(ended.out()).contains("the grace period has ended");
         assertThat(cluster.members("rotate-key", "--grace", "1d").oneLineError())
             .contains("all metaservers must be up", "metaserver 3");
         cluster.startMetaserver(3);

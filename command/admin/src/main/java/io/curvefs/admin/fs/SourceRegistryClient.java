@@ -145,6 +145,7 @@ public final class SourceRegistryClient {
     for (ImportSource source : sources) {
       removeUnused(client, fileSystem, source);
     }
+    new SettingsWait(client).forServersAndMounts(fileSystem.getName());
   }
 
   private static void requireNoReferences(
@@ -161,7 +162,7 @@ public final class SourceRegistryClient {
         });
   }
 
-  /** Removes a source to which no file can refer. Idempotent. */
+  /** Removes a source to which no file can refer, without waiting for mounts. Idempotent. */
   public static void removeUnused(AdminClient client, FileSystem fileSystem, ImportSource source)
       throws IOException {
     RemoveSourceRequest.Builder remove =
@@ -170,7 +171,6 @@ public final class SourceRegistryClient {
             .setSource(source.getId());
     client.callCoordinator(
         CoordinateRequest.newBuilder().setRemoveSource(remove), CommandTimeouts.SHORT_TIMEOUT);
-    new SettingsWait(client).forServersAndMounts(fileSystem.getName());
   }
 
   private static void requireUnused(FileSystem fileSystem, ImportSource source, ScannedChunk chunk)

@@ -60,6 +60,7 @@ public final class AdminClient implements AutoCloseable {
   private volatile Routing routing = Routing.getDefaultInstance();
   private volatile boolean isClusterChecked;
   private volatile boolean sharesKeys;
+  private volatile Runnable onUnconfirmedChange = () -> {};
 
   /** Creates a client that uses the current user's tokens. */
   public AdminClient(List<HostPort> servers) {
@@ -137,6 +138,15 @@ public final class AdminClient implements AutoCloseable {
   /** Sets {@code CoordinateRequest.share_keys} in all further requests. */
   public void shareKeys() {
     sharesKeys = true;
+  }
+
+  /** Sets what runs when a stored change may not be in force yet; see {@link SettingsWait}. */
+  public void onUnconfirmedChange(Runnable listener) {
+    onUnconfirmedChange = listener;
+  }
+
+  void reportUnconfirmedChange() {
+    onUnconfirmedChange.run();
   }
 
   /** Calls the coordinator with the default timeout. */

@@ -15,7 +15,8 @@ import java.util.function.Consumer;
 
 /**
  * Waits until the settings that a command has stored are in force, or warns who has not confirmed
- * them. A warning does not fail the command, because the change is stored and reaches them later.
+ * them. It then tells the client instead of throwing, because the change is stored: the command
+ * must finish its remaining steps before it fails.
  */
 public record SettingsWait(AdminClient client, Consumer<String> warn) {
   /** How long the hosts that send heartbeats may take. */
@@ -38,7 +39,7 @@ public record SettingsWait(AdminClient client, Consumer<String> warn) {
    */
   @CanIgnoreReturnValue
   public boolean forServers(String fileSystem) throws IOException {
-    return await(fileSystem, false);
+    return require(await(fileSystem, false));
   }
 
   /**
@@ -49,15 +50,31 @@ public record SettingsWait(AdminClient client, Consumer<String> warn) {
    */
   @CanIgnoreReturnValue
   public boolean forServersAndMounts(String fileSystem) throws IOException {
-    return await(fileSystem, true);
+    boolean servers = forServers(fileSystem);
+    return require(await(fileSystem, true)) && servers;
   }
 
+  /**
+   * Waits until tokens are refused. The metaservers enforce that, so a mount that does not confirm,
+   * as one with such a token cannot, is only named.
+   */
+  public void forRevocation() throws IOException {
+    forServers("");
+    await("", true);
+  }
+
+  private boolean require(boolean isConfirmed) {
+    if (!isConfirmed) {
+      client.reportUnconfirmedChange();
+    }
+    return isConfirmed;
+  }
+
+  @CanIgnoreReturnValue
   private boolean await(String fileSystem, boolean mounts) throws IOException {
-    ConfirmSettingsRequest.Builder request =
-        ConfirmSettingsRequest.newBuilder().setFileSystem(fileSystem);
     try {
-      boolean servers = awaitRound(request.clone());
-      return (!mounts || awaitRound(request.setMounts(true))) && servers;
+      return awaitRound(
+          ConfirmSettingsRequest.newBuilder().setFileSystem(fileSystem).setMounts(mounts));
     } catch (ErrorCodeException e) {
       warn.accept(
           "the change is stored, but may take 10 s to reach all hosts, because it cannot be confirmed: "
