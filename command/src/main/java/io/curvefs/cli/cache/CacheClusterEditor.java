@@ -88,7 +88,13 @@ record CacheClusterEditor(AdminClient client, String name) {
     client.callCoordinator(
         CoordinateRequest.newBuilder().setPutCacheCluster(request), AdminClient.DEFAULT_TIMEOUT);
     if (request.getReplace()) {
-      new SettingsWait(client).forServersAndMounts("");
+      for (CacheClusterStatus status : list(client)) {
+        if (status.getCluster().getName().equals(name)) {
+          for (String fileSystem : status.getFileSystemsList()) {
+            new SettingsWait(client).forServersAndMounts(fileSystem);
+          }
+        }
+      }
     }
   }
 }
