@@ -10,6 +10,8 @@ import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.MappedRecall;
 import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -22,10 +24,10 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Has the <i>mapped writers</i> of a file flush it when another session opens it, for one leader
- * term. Invariant: a file with such a writer is not leased, and an open waits for a recall that was
- * first sent after the open arrived, unless the writer has stopped polling. Thread-safe; futures
- * are completed outside the monitor.
+ * Has the <i>mapped writers</i> of a file flush it when another session opens, clones or snapshots
+ * it, for one leader term. Invariant: a file with such a writer is not leased, and an open waits
+ * for a recall that was first sent after the open arrived, unless the writer has stopped polling.
+ * Thread-safe; futures are completed outside the monitor.
  */
 public final class MappedFileRecalls {
   /** Opens wait for a silent writer as long as mutations wait for a silent lease holder. */
@@ -50,7 +52,7 @@ public final class MappedFileRecalls {
     CompletableFuture<Boolean> woken = new CompletableFuture<>();
   }
 
-  private record OpenKey(SessionId session, long number) {}
+  private record OpenKey(@Nullable SessionId session, long number) {}
 
   private final RowView rows;
   private final InodeLeaseTable leases;
@@ -106,17 +108,31 @@ public final class MappedFileRecalls {
     return files.containsKey(file);
   }
 
-  /** Completes with true when an open may proceed, or with false if it must be repeated. */
-  public CompletableFuture<Boolean> awaitFlush(FileKey file, SessionId opener, long openNumber) {
+  /** Returns the files of a file system that have a mapped writer. */
+  public List<FileKey> mappedFiles(int fileSystem) {
+    return files.keySet().stream()
+        .filter(file -> file.fileSystem() == fileSystem)
+        .sorted(Comparator.comparingLong(file -> file.inode().value()))
+        .toList();
+  }
+
+  /**
+   * Completes with true when an open may proceed, or with false if it must be repeated.
+   *
+   * @param opener the session that need not flush; null for a clone or snapshot
+   */
+  public CompletableFuture<Boolean> awaitFlush(
+      List<FileKey> opened, @Nullable SessionId opener, long openNumber) {
     OpenKey key = new OpenKey(opener, openNumber);
     CompletableFuture<?> flushed = opens.get(key);
     if (flushed == null) {
-      flushed =
-          CompletableFuture.allOf(
-              files.getOrDefault(file, List.of()).stream()
-                  .filter(session -> !session.equals(opener))
-                  .map(session -> recall(session, file))
-                  .toArray(CompletableFuture<?>[]::new));
+      List<CompletableFuture<?>> recalls = new ArrayList<>();
+      for (FileKey file : opened) {
+        files.getOrDefault(file, List.of()).stream()
+            .filter(session -> !session.equals(opener))
+            .forEach(session -> recalls.add(recall(session, file)));
+      }
+      flushed = CompletableFuture.allOf(recalls.toArray(CompletableFuture<?>[]::new));
       opens.put(key, flushed);
       flushed.thenRunAsync(() -> opens.remove(key), scheduler.after(SILENCE_MAX));
     }

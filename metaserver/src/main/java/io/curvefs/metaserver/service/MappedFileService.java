@@ -17,6 +17,7 @@ import io.curvefs.runtime.rpc.RpcErrors;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /** Serves the requests of mounts that write to files through mappings. Thread-safe. */
 record MappedFileService(MutationService mutations, SessionAdmission admission) {
@@ -66,16 +67,38 @@ record MappedFileService(MutationService mutations, SessionAdmission admission) 
       return CompletableFuture.completedFuture(true);
     }
     SessionId session = new SessionId(request.getTarget().getSession());
+    return awaitFlush(leadership, List.of(file), session, request.getOpen().getNumber());
+  }
+
+  /** As {@link #beforeOpen}, for a read with a {@code flush_number}. */
+  static CompletableFuture<?> beforeCopy(LeaderState leadership, ReadRequest request) {
+    int fileSystem = request.getTarget().getFileSystem();
+    List<FileKey> files =
+        request.hasGetContents()
+            ? request.getGetContents().getIdsList().stream()
+                .map(id -> new FileKey(fileSystem, new InodeId(id)))
+                .filter(leadership.mappedFiles()::isMapped)
+                .toList()
+            : leadership.mappedFiles().mappedFiles(fileSystem);
+    return files.isEmpty()
+        ? CompletableFuture.completedFuture(true)
+        : awaitFlush(leadership, files, null, request.getFlushNumber());
+  }
+
+  private static CompletableFuture<?> awaitFlush(
+      LeaderState leadership, List<FileKey> files, @Nullable SessionId opener, long number) {
     return leadership
         .mappedFiles()
-        .awaitFlush(file, session, request.getOpen().getNumber())
+        .awaitFlush(files, opener, number)
         .thenCompose(
             isFlushed ->
                 isFlushed
                     ? CompletableFuture.completedFuture(true)
                     : RpcErrors.failedWith(
                         ErrorCode.BUSY,
-                        "another mount is still flushing its mapping of inode " + inode));
+                        "another mount is still flushing its mapping of inode "
+                            + files.get(0).inode()
+                            + (files.size() > 1 ? " or of another file" : "")));
   }
 
   /** A later term of this server may have applied the entry, without recalling its own leases. */

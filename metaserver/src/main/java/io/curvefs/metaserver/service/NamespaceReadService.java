@@ -112,6 +112,11 @@ record NamespaceReadService(
         || request.hasGetHeldSpace()) {
       return space.handle(group, leadership, request);
     }
+    if (request.hasFlushNumber()) {
+      return MappedFileService.beforeCopy(leadership, request)
+          .thenCompose(flushed -> group.barrier(leadership))
+          .thenCompose(passed -> start(group, leadership, request, deadline));
+    }
     CompletableFuture<ReadReply> read =
         group.readBarrier().thenCompose(passed -> start(group, leadership, request, deadline));
     return request.getGetInodes().hasCompared()

@@ -30,6 +30,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -190,9 +191,24 @@ public final class BatchClient implements TreeReader {
   @Override
   public List<InodeContents> contents(Collection<InodeId> ids, boolean xattrs)
       throws ErrorCodeException {
+    return contents(ids, xattrs, ReadRequest::newBuilder);
+  }
+
+  /** As {@link #contents} with xattrs, after the files' mapped writers have flushed them. */
+  public List<InodeContents> flushedContents(Collection<InodeId> ids) throws ErrorCodeException {
+    return contents(ids, true, this::flushingRead);
+  }
+
+  private List<InodeContents> contents(
+      Collection<InodeId> ids, boolean xattrs, Supplier<ReadRequest.Builder> request)
+      throws ErrorCodeException {
     ContentsCall call =
-        (group, get) -> meta.reads().read(group, ReadRequest.newBuilder().setGetContents(get), 0);
+        (group, get) -> meta.reads().read(group, request.get().setGetContents(get), 0);
     return meta.retryAfterSplit(() -> contents(meta.reads().byGroup(ids), xattrs, call));
+  }
+
+  private ReadRequest.Builder flushingRead() {
+    return ReadRequest.newBuilder().setFlushNumber(meta.scheduler().random().nextLong());
   }
 
   /** Sends one request to the live rows of a group, or to a view of them. */

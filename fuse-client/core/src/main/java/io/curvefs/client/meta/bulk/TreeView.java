@@ -9,6 +9,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.GetChunks;
+import io.curvefs.proto.GetInodes;
 import io.curvefs.proto.GetXattr;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.InlineBlock;
@@ -16,6 +17,7 @@ import io.curvefs.proto.InodeContents;
 import io.curvefs.proto.ListDirectory;
 import io.curvefs.proto.ListXattrs;
 import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.ViewGroup;
 import io.curvefs.proto.ViewInlineBlocks;
@@ -54,6 +56,8 @@ public final class TreeView implements TreeReader, AutoCloseable {
   private static final Duration POLL_TIMEOUT = Duration.ofSeconds(8);
   private static final Duration UNREACHABLE_TIMEOUT = Duration.ofSeconds(5);
   private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(5);
+  private static final String NOT_FLUSHED =
+      "a mount is still flushing a mapped file, or a Raft group is unavailable; see 'curvefs cluster'";
   private static final int RENEW_SECONDS = 10;
   private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(10, 500);
 
@@ -110,12 +114,56 @@ public final class TreeView implements TreeReader, AutoCloseable {
         }
         backOff(connection.scheduler(), attempt, cancellation);
       }
-      throw new ErrorCodeException(
-          ErrorCode.EAGAIN, "gave up after an hour, because " + reason + ": try again later");
+      throw gaveUp(reason);
     } catch (ErrorCodeException e) {
       connection.coordinate(request(nonce).setClose(0), CLOSE_TIMEOUT);
       throw e;
     }
+  }
+
+  /**
+   * Waits until the mapped writers of all files have flushed them, so that a later view has their
+   * data. The parameters are those of {@link #open}.
+   */
+  public static void awaitMappedWriters(
+      MetaClient meta, Cancellation cancellation, Consumer<String> onWait)
+      throws ErrorCodeException {
+    long number = meta.scheduler().random().nextLong();
+    Deadline deadline = Deadline.in(meta.scheduler(), OPEN_TIMEOUT);
+    for (int attempt = 0; !deadline.hasPassed(); attempt++) {
+      try {
+        meta.retryAfterSplit(() -> flushGroups(meta, number));
+        return;
+      } catch (ErrorCodeException e) {
+        if (!RpcErrors.isTransient(e)) {
+          throw e;
+        }
+      }
+      onWait.accept(NOT_FLUSHED);
+      backOff(meta.scheduler(), attempt, cancellation);
+    }
+    throw gaveUp(NOT_FLUSHED);
+  }
+
+  private static List<ReadReply> flushGroups(MetaClient meta, long number)
+      throws ErrorCodeException {
+    Deadline deadline = Deadline.in(meta.scheduler(), POLL_TIMEOUT);
+    List<CompletableFuture<ReadReply>> sent = new ArrayList<>();
+    for (RaftGroupId group : meta.groups()) {
+      ReadRequest.Builder nothing =
+          ReadRequest.newBuilder().setGetInodes(GetInodes.getDefaultInstance());
+      sent.add(meta.reads().send(group, nothing.setFlushNumber(number), 0, deadline));
+    }
+    List<ReadReply> replies = new ArrayList<>();
+    for (CompletableFuture<ReadReply> reply : sent) {
+      replies.add(RpcFutures.await(meta.scheduler(), reply));
+    }
+    return replies;
+  }
+
+  private static ErrorCodeException gaveUp(String reason) {
+    return new ErrorCodeException(
+        ErrorCode.EAGAIN, "gave up after an hour, because " + reason + ": try again later");
   }
 
   /** An older routing could place an inode in a retired group, of which the view has no rows. */

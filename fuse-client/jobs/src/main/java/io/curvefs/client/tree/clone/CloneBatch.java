@@ -123,8 +123,12 @@ final class CloneBatch {
 
   private Map<Long, InodeContents> read(List<InodeId> ids, boolean xattrs)
       throws ErrorCodeException {
-    Map<Long, InodeContents> byId = new HashMap<>(2 * ids.size());
-    mode.source().contents(ids, xattrs).forEach(found -> byId.put(found.getInode().getId(), found));
+    return byId(mode.source().contents(ids, xattrs));
+  }
+
+  private static Map<Long, InodeContents> byId(List<InodeContents> inodes) {
+    Map<Long, InodeContents> byId = new HashMap<>(2 * inodes.size());
+    inodes.forEach(found -> byId.put(found.getInode().getId(), found));
     return byId;
   }
 
@@ -139,7 +143,7 @@ final class CloneBatch {
       }
       ids.add(entry.source);
     }
-    Map<Long, InodeContents> sources = read(ids, true);
+    Map<Long, InodeContents> sources = byId(mode.originals(ids));
     List<PlannedCopy> copies = new ArrayList<>(pending.size());
     for (BatchEntry entry : pending) {
       InodeContents source = sources.get(entry.source.value());

@@ -31,6 +31,9 @@ public interface CloneMode {
   /** Ensures that the source includes what this mount has written to a file, or fails. */
   void requireFlushed(InodeId file) throws IOException;
 
+  /** Reads files from the source with their xattrs, and with other hosts' mapped data. */
+  List<InodeContents> originals(List<InodeId> files) throws ErrorCodeException;
+
   /**
    * Returns what to clone of a file that had pending marks.
    *

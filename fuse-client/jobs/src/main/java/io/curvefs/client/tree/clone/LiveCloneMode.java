@@ -56,6 +56,11 @@ public record LiveCloneMode(
   }
 
   @Override
+  public List<InodeContents> originals(List<InodeId> files) throws ErrorCodeException {
+    return mount.namespace().batches().flushedContents(files);
+  }
+
+  @Override
   public @Nullable InodeContents afterUpload(InodeContents marked, @Nullable InodeContents live) {
     return live;
   }

@@ -81,6 +81,12 @@ record SnapshotCloneMode(
     }
   }
 
+  /** The mapped writers have flushed before the view was taken. */
+  @Override
+  public List<InodeContents> originals(List<InodeId> files) throws ErrorCodeException {
+    return source().contents(files, true);
+  }
+
   /**
    * No view has the marked data, so {@link #cloneData} takes it from the live file, which it
    * recognizes by the marks. Another view would not help while programs keep writing.

@@ -171,6 +171,7 @@ public final class SnapshotCreateJob implements TreeJob {
     step.setWaiting("this mount is flushing its writes");
     Map<InodeId, String> unflushed = mount.drainAll();
     step.checkCancelled();
+    TreeView.awaitMappedWriters(meta, step::checkCancelled, step::setWaiting);
     try (TreeView view = TreeView.open(meta, step::checkCancelled, step::setWaiting)) {
       step.setWaiting("");
       List<InodeContents> found = view.contents(List.of(tree), true);

@@ -10,6 +10,7 @@ import com.google.protobuf.MessageLite;
 import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchClient;
+import io.curvefs.client.meta.session.MappedFileClient;
 import io.curvefs.client.testing.FaultyLink;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
@@ -52,6 +53,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.FutureTask;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
@@ -256,6 +258,32 @@ class CloneJobTest {
     assertThat(mount.requests("CREATE")).isEqualTo(11);
     assertThat(mount.requests("CREATE_BATCH")).isEqualTo(11);
     assertCloned("dst");
+  }
+
+  @Test
+  void a_clone_waits_for_the_mapped_writers_of_its_own_files_only() throws IOException {
+    InodeId inside = create(source, file("inside"));
+    InodeId outside = create(InodeId.ROOT, file("outside"));
+    List<InodeId> recalled = new CopyOnWriteArrayList<>();
+    MappedFileClient writer = other.meta.mappedFiles();
+    writer.start(
+        file -> {
+          try {
+            other.namespace.setAttributes(
+                SetAttributes.newBuilder().setInode(file.value()).setLength(200));
+            recalled.add(file);
+          } catch (IOException e) {
+            throw new UncheckedIOException(e);
+          }
+        },
+        List.of());
+    for (InodeId file : List.of(inside, outside)) {
+      writer.add(file);
+      writer.update(file);
+    }
+
+    assertThat(runClone("dst").getCountsMap()).containsEntry(CloneCounts.BYTES, 200L);
+    assertThat(recalled).containsExactly(inside);
   }
 
   @Test

@@ -10,6 +10,7 @@ import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.bulk.BatchClient;
+import io.curvefs.client.meta.session.MappedFileClient;
 import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.testing.FaultyLink;
 import io.curvefs.client.testing.LocalCluster;
@@ -46,6 +47,7 @@ import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcMethod;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -54,6 +56,7 @@ import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -337,6 +340,35 @@ class SnapshotCreateJobTest {
     assertThat(status.getCountsMap()).containsEntry(SnapshotCounts.RESTARTS, 1L);
     assertThat(list("src.snapshots")).containsExactly("v");
     assertThat(read("src.snapshots/v/f", 0)).isEmpty();
+  }
+
+  @Test
+  void a_snapshot_has_the_data_that_a_mapped_writer_sends_when_it_is_recalled() throws IOException {
+    InodeId mapped = file("mapped", 0, "old");
+    AtomicInteger recalls = new AtomicInteger();
+    MappedFileClient writer = other.meta.mappedFiles();
+    writer.start(
+        file -> {
+          try {
+            long handle = other.vfs.handles().open(file, OpenMode.WRITE).handle();
+            other.vfs.writes().write(handle, 0, UTF_8.encode("new"));
+            other.vfs.writes().flushOnClose(handle);
+            other.vfs.handles().release(handle);
+            recalls.incrementAndGet();
+          } catch (IOException e) {
+            throw new UncheckedIOException(e);
+          }
+        },
+        List.of());
+    writer.add(mapped);
+    writer.update(mapped);
+    snapshot(context(JobCaller.ROOT), "v", 0);
+    assertThat(read("src.snapshots/v/mapped", 0)).isEqualTo("new");
+
+    writer.remove(mapped);
+    writer.update(mapped);
+    snapshot(context(JobCaller.ROOT), "w", 0);
+    assertThat(recalls).hasValue(1);
   }
 
   @Test
