@@ -1,22 +1,15 @@
 package io.curvefs.slice;
 
 import static io.curvefs.slice.ObjectFacts.Fact.BACKUP_REFERENCE;
-import static io.curvefs.slice.ObjectFacts.Fact.BUCKET_REVOKED;
 import static io.curvefs.slice.ObjectFacts.Fact.CLONE_REFERENCE;
 import static io.curvefs.slice.ObjectFacts.Fact.COMMIT_SENT;
 import static io.curvefs.slice.ObjectFacts.Fact.COMPACTION_UNSETTLED;
-import static io.curvefs.slice.ObjectFacts.Fact.FILE_REFERENCE;
 import static io.curvefs.slice.ObjectFacts.Fact.HOLD_OPEN;
 import static io.curvefs.slice.ObjectFacts.Fact.HOLD_PLACED_SINCE;
-import static io.curvefs.slice.ObjectFacts.Fact.JOURNAL_CLAIM;
 import static io.curvefs.slice.ObjectFacts.Fact.LEADER_CHANGED;
-import static io.curvefs.slice.ObjectFacts.Fact.QUEUED;
-import static io.curvefs.slice.ObjectFacts.Fact.SESSION_LIVE;
 import static io.curvefs.slice.ObjectFacts.Fact.SHARED;
-import static io.curvefs.slice.ObjectFacts.Fact.UPLOADED_AGAIN;
 import static io.curvefs.slice.ObjectFacts.Fact.UPLOAD_IN_FLIGHT;
 import static io.curvefs.slice.ObjectFacts.Fact.WRITE_PENDING;
-import static io.curvefs.slice.ObjectFacts.Fact.YOUNG;
 
 import io.curvefs.slice.ObjectFacts.Fact;
 import java.util.List;
@@ -69,16 +62,6 @@ public final class ObjectDeletionPolicy {
           new Rule(CLONE_REFERENCE, Action.RELEASE),
           new Rule(BACKUP_REFERENCE, Action.RETAIN));
   private static final List<Rule> RETAINED = List.of(keepIf(BACKUP_REFERENCE));
-  private static final List<Rule> LISTING =
-      List.of(
-          keepIf(BUCKET_REVOKED),
-          keepIf(FILE_REFERENCE),
-          keepIf(QUEUED),
-          keepIf(SESSION_LIVE),
-          keepIf(JOURNAL_CLAIM),
-          keepIf(YOUNG),
-          keepIf(CLONE_REFERENCE),
-          keepIf(UPLOADED_AGAIN));
 
   private ObjectDeletionPolicy() {}
 
@@ -98,7 +81,8 @@ public final class ObjectDeletionPolicy {
    * is sent later. Only a commit lets a file, a clone or a view refer to an object. If one may have
    * been applied, the object is left to the collector, or to {@code curvefs gc} if it was not.
    *
-   * <p><b>GARBAGE.</b> The row proves that its own file will never use the object again.
+   * <p><b>GARBAGE.</b> The row proves that its own file will never use the object again. A row from
+   * {@code curvefs gc} is shared, and proves that no chunk does unless it is shared.
    *
    * <ol>
    *   <li>The holds, read linearizably after the row: {@code HOLD_OPEN}, {@code BACKUP_REFERENCE}.
@@ -118,23 +102,6 @@ public final class ObjectDeletionPolicy {
    * <p><b>RETAINED.</b> {@code BACKUP_REFERENCE} is false once all holds up to the row's are gone.
    * It may be read at any time, because hold ids are never reused. All other checks preceded the
    * row.
-   *
-   * <p><b>LISTING.</b> {@code BUCKET_REVOKED} comes first, because another cluster's references are
-   * invisible to all other steps.
-   *
-   * <ol>
-   *   <li>The listing, and {@code YOUNG} by the store's clock. Each object's writer had started by
-   *       then. The minimum age covers a mount that commits in its next session.
-   *   <li>{@code SESSION_LIVE} and {@code JOURNAL_CLAIM}, before the scans: a writer that has ended
-   *       by now has made all its commits. The claims are read again after the scans.
-   *   <li>{@code QUEUED}, {@code FILE_REFERENCE}, and {@code QUEUED} again: the output of a
-   *       compaction moves from a garbage row to a chunk, and a held object the other way.
-   *   <li>{@code CLONE_REFERENCE}: only a clone can move a reference to a chunk already scanned.
-   *       Then {@code QUEUED} once more, because that clone may have been dropped under a hold, and
-   *       {@code CLONE_REFERENCE} once more, because a snapshot may have cloned that garbage.
-   *   <li>{@code UPLOADED_AGAIN}, last: a recovered journal uploads its blocks under the same keys
-   *       and then commits them.
-   * </ol>
    */
   public static Verdict decide(ObjectFacts facts) {
     List<Rule> rules =
@@ -142,7 +109,6 @@ public final class ObjectDeletionPolicy {
           case WRITER -> WRITER;
           case GARBAGE -> GARBAGE;
           case RETAINED -> RETAINED;
-          case LISTING -> LISTING;
         };
     for (Rule rule : rules) {
       if (rule.action == Action.KEEP && facts.isTrue(rule.fact)) {

@@ -16,9 +16,7 @@ public final class ObjectFacts {
     /** A garbage row names it. */
     GARBAGE,
     /** A row of the retained table names it. */
-    RETAINED,
-    /** A listing of the bucket returned it. */
-    LISTING
+    RETAINED
   }
 
   /** A statement about an object. Each one, if true, speaks against deleting it. */
@@ -42,21 +40,7 @@ public final class ObjectFacts {
     /** The leader that gathered the facts has lost its leadership. */
     LEADER_CHANGED,
     /** A complete backup that is still held may refer to it. */
-    BACKUP_REFERENCE,
-    /** Another cluster has recovered the file system from the bucket. */
-    BUCKET_REVOKED,
-    /** A file that is linked, open or in the trash references it. */
-    FILE_REFERENCE,
-    /** The metaservers know it as garbage, as retained, or as the output of a compaction. */
-    QUEUED,
-    /** The session that wrote it is alive. */
-    SESSION_LIVE,
-    /** A write-back journal has a claim on the session that wrote it. */
-    JOURNAL_CLAIM,
-    /** It is below the minimum age, or its age cannot be determined. */
-    YOUNG,
-    /** A second listing shows that it was uploaded again. */
-    UPLOADED_AGAIN
+    BACKUP_REFERENCE
   }
 
   private final Source source;

@@ -26,14 +26,6 @@ class ObjectDeletionPolicyTest {
       GARBAGE LEADER_CHANGED KEEP
       GARBAGE BACKUP_REFERENCE RETAIN
       RETAINED BACKUP_REFERENCE KEEP
-      LISTING BUCKET_REVOKED KEEP
-      LISTING YOUNG KEEP
-      LISTING SESSION_LIVE KEEP
-      LISTING JOURNAL_CLAIM KEEP
-      LISTING QUEUED KEEP
-      LISTING FILE_REFERENCE KEEP
-      LISTING CLONE_REFERENCE KEEP
-      LISTING UPLOADED_AGAIN KEEP
       """;
 
   private record Row(Source source, Fact fact, Action action) {}
@@ -84,10 +76,6 @@ class ObjectDeletionPolicyTest {
     assertThat(decide(unshared).action()).isEqualTo(Action.DELETE);
     assertThat(decide(unshared.with(Fact.CLONE_REFERENCE, true)).action())
         .isEqualTo(Action.RELEASE);
-    assertThat(
-            decide(allFalseExcept(Source.LISTING, Fact.CLONE_REFERENCE).with(Fact.SHARED, false))
-                .action())
-        .isEqualTo(Action.KEEP);
   }
 
   /** Retained objects are deleted without a check for clones. */

@@ -146,7 +146,7 @@ public final class Journals {
           protected void boot(SimulatedProcess started) throws IOException {
             boolean mustSucceed = scenario.isHealthy();
             try {
-              scenario.mountWithJournal(started, disk);
+              scenario.mountWithoutActors(started, disk);
             } catch (IOException e) {
               SplitChecker.requireNoWrongGroup(e);
               if (mustSucceed) {

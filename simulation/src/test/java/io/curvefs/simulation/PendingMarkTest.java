@@ -43,10 +43,10 @@ class PendingMarkTest {
       this.test = test;
       file = test.create(InodeId.ROOT, "f", FileType.REGULAR);
       group = test.observer.meta().groupOf(file);
-      writer = mountWithJournal("writer", WRITER);
+      writer = mountWithoutActors("writer", WRITER);
     }
 
-    SimulatedMount mountWithJournal(String host, long writerId) throws Exception {
+    SimulatedMount mountWithoutActors(String host, long writerId) throws Exception {
       SimulatedMount mount = test.mount(test.simulation.newProcess(host, 0), true);
       HeldJournal journal =
           HeldJournal.newBuilder().addWriters(writerId).setAcceptsWrites(true).build();
@@ -161,10 +161,10 @@ class PendingMarkTest {
               test.observer.meta().pendingWrites().list(hosts.group, ByteString.EMPTY);
           assertThat(listed.getLostWritersList()).containsExactly(WRITER);
           assertThat(listed.getInodes(0).getPending(0).getHost()).isEqualTo("writer");
-          hosts.mountWithJournal("emptied", WRITER + 1);
+          hosts.mountWithoutActors("emptied", WRITER + 1);
           assertThat(hosts.isLost()).isTrue();
 
-          hosts.writer = hosts.mountWithJournal("rebooted", WRITER);
+          hosts.writer = hosts.mountWithoutActors("rebooted", WRITER);
           assertThat(hosts.isLost()).as("before the server's next regular heartbeat").isFalse();
           test.raft.depose(new RaftGroupId(0), Uncommitted.LOST);
           hosts.assertHeldFor(Duration.ofSeconds(6));

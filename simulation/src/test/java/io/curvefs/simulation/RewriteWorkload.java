@@ -123,7 +123,7 @@ final class RewriteWorkload implements Workload {
     @Override
     protected void boot(SimulatedProcess started) {
       try {
-        mount = scenario.mountWithJournal(started, disk);
+        mount = scenario.mountWithoutActors(started, disk);
       } catch (IOException e) {
         SplitChecker.requireNoWrongGroup(e);
         crash(Duration.ofSeconds(1));

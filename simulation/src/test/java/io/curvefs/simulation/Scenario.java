@@ -1,5 +1,6 @@
 package io.curvefs.simulation;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.SharedCacheAccess;
 import io.curvefs.client.meta.session.MetaClient;
@@ -157,12 +158,16 @@ public final class Scenario implements Testbed {
         mount.meta(), DataMount.withJournal(mount, kernel(mount), sharedCache(mount), disk));
   }
 
-  /** Mounts with write-back, in a process that runs no actors. */
-  SimulatedMount mountWithJournal(SimulatedProcess process, JournalDisk disk) throws IOException {
+  /** Mounts in a process that runs no actors, with write-back if it has a disk. */
+  @CanIgnoreReturnValue
+  public SimulatedMount mountWithoutActors(SimulatedProcess process, @Nullable JournalDisk disk)
+      throws IOException {
     SimulatedMount mount =
         SimulatedMount.connect(
             cluster, FILE_SYSTEM, process, SimulatedMount.options(true, Duration.ofSeconds(15)));
-    openJournal(mount, disk);
+    if (disk != null) {
+      openJournal(mount, disk);
+    }
     return mount;
   }
 

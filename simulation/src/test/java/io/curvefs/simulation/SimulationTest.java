@@ -22,6 +22,7 @@ class SimulationTest {
   private static final List<String> WORKLOAD_COUNTERS =
       List.of(
           "markers.created",
+          "gc.sweep",
           "replicas.compared",
           "names.move",
           "lifecycle.restore",

@@ -4,6 +4,7 @@ import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.checkpoints.CheckpointWorkload;
 import io.curvefs.simulation.checkpoints.EarlyReadWorkload;
 import io.curvefs.simulation.data.DataWorkload;
+import io.curvefs.simulation.data.GcWorkload;
 import io.curvefs.simulation.namespace.AttributeWorkload;
 import io.curvefs.simulation.namespace.ChurnWorkload;
 import io.curvefs.simulation.namespace.LifecycleWorkload;
@@ -31,6 +32,15 @@ final class Workloads {
   private static final String EARLY_READS = "early-reads";
   private static final String REWRITES = "rewrites";
 
+  /**
+   * The workload that brings two others along, and runs beside no more: its {@code gc} makes the
+   * writes fail whose session has ended, which the others' models do not expect.
+   */
+  private static final String GC = "gc";
+
+  /** The multiples of this seed run {@link #GC}. */
+  private static final int GC_SEED_STEP = 13;
+
   private static final SortedMap<String, Function<Scenario, Workload>> ALL = new TreeMap<>();
 
   static {
@@ -48,6 +58,7 @@ final class Workloads {
     ALL.put("views", ViewWorkload::new);
     ALL.put("writers", ConcurrentWriteWorkload::new);
     ALL.put("data", DataWorkload::new);
+    ALL.put(GC, GcWorkload::new);
     ALL.put("markers", MarkerWorkload::new);
     ALL.put("settings", SettingsWorkload::new);
   }
@@ -58,8 +69,15 @@ final class Workloads {
     Simulation simulation = scenario.simulation();
     String listed = System.getProperty(PROPERTY, "");
     List<String> names = new ArrayList<>(listed.isEmpty() ? List.of() : List.of(listed.split(",")));
+    if (names.isEmpty() ? simulation.seed() % GC_SEED_STEP == 0 : names.equals(List.of(GC))) {
+      names.clear();
+      names.addAll(List.of("data", "views", GC));
+    }
     while (names.isEmpty()) {
       for (String name : ALL.keySet()) {
+        if (name.equals(GC)) {
+          continue;
+        }
         boolean hasJournals = List.of(CHECKPOINTS, EARLY_READS, REWRITES).contains(name);
         if (hasJournals ? Journals.areUsedBy(simulation.seed()) : simulation.chance(0.3)) {
           names.add(name);

@@ -39,8 +39,8 @@ import picocli.CommandLine.Option;
       "Find and delete leaked objects in a bucket. These are objects that no file"
           + " references, for example after a mount was killed.",
       "Changes nothing without --delete, and can run while the file system is in use."
-          + " Objects needed by mounts, write-back journals, the trash, open files or clones"
-          + " are kept. See docs/operating/maintenance.md."
+          + " The metaservers decide each deletion, and keep what a file, a snapshot or a"
+          + " backup needs. See docs/operating/maintenance.md."
     })
 public final class GcCommand extends FileSystemArgumentCommand {
   /** It is common for a mount to lose its session for less than this. */
@@ -48,7 +48,7 @@ public final class GcCommand extends FileSystemArgumentCommand {
 
   private static final int KEYS_IN_JSON_MAX = 10_000;
 
-  @Option(names = "--delete", description = "Delete the leaked objects.")
+  @Option(names = "--delete", description = "Have the metaservers delete the leaked objects.")
   private boolean delete;
 
   @Option(
@@ -56,8 +56,8 @@ public final class GcCommand extends FileSystemArgumentCommand {
       paramLabel = "TIME",
       defaultValue = "7d",
       description =
-          "Keep objects younger than this, because a host may have been suspended or"
-              + " disconnected that long. Default: ${DEFAULT-VALUE}")
+          "Keep objects younger than this. A host that is suspended or disconnected for longer"
+              + " may get an error for writes that it has not synced. Default: ${DEFAULT-VALUE}")
   private String age;
 
   @Option(names = "--force", description = "Allow --delete with an --age of less than 1h.")
@@ -98,7 +98,7 @@ public final class GcCommand extends FileSystemArgumentCommand {
     if (delete && !force && options.age().compareTo(AGE_MIN) < 0) {
       throw new IllegalArgumentException(
           ("with --age=%s, a mount that is briefly disconnected from the metaservers could"
-                  + " lose data that it is writing: use 1h or more, or --force if no such mount can exist")
+                  + " fail the writes that it has not synced: use 1h or more, or --force if no such mount can exist")
               .formatted(age));
     }
     SortSpace space = temporary.sortSpace();
@@ -137,7 +137,7 @@ public final class GcCommand extends FileSystemArgumentCommand {
         throw e;
       }
       throw new IOException(
-          "%s (gc stopped after deleting %d objects)".formatted(e.getMessage(), sweep.deleted()),
+          "%s (gc stopped after giving up %d objects)".formatted(e.getMessage(), sweep.deleted()),
           e);
     }
   }
@@ -228,7 +228,8 @@ public final class GcCommand extends FileSystemArgumentCommand {
       case SESSION -> "unreferenced, but written by an active mount";
       case JOURNAL -> "unreferenced, but kept for a write-back journal";
       case YOUNG -> "unreferenced, but younger than " + age;
-      case LEAKED -> delete ? "leaked, and deleted now" : "leaked";
+      case LEAKED ->
+          delete ? "leaked; the metaservers delete them unless a backup holds them" : "leaked";
     };
   }
 }

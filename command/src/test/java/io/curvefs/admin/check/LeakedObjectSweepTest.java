@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.admin.check.LeakedObjectSweep.ObjectDisposition;
+import io.curvefs.admin.inspect.FileSystemMetadataClient;
 import io.curvefs.admin.inspect.UncachedMetadataReader;
 import io.curvefs.admin.sort.OpenSpillFiles;
 import io.curvefs.admin.sort.SortSpace;
@@ -36,8 +37,15 @@ import io.curvefs.proto.Extent;
 import io.curvefs.proto.HoldChange;
 import io.curvefs.proto.ObjectHold;
 import io.curvefs.proto.PlaceHold;
+import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Routing;
+import io.curvefs.proto.ScanChunks;
+import io.curvefs.proto.Session;
 import io.curvefs.proto.Slice;
+import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.slice.FormatVersion;
+import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -93,6 +101,9 @@ class LeakedObjectSweepTest extends InspectionFixture {
       throws IOException {
     LeakedObjectSweep sweep = sweep(through, true, lostJournals);
     sweep.run(Instant.now(), tiny());
+    if (sweep.deleted() > 0) {
+      awaitCollected();
+    }
     return sweep;
   }
 
@@ -109,6 +120,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
     assertThat(stored()).hasSize(3);
 
     JsonNode done = curvefs("gc", fileSystem, "--delete", "--json", "--list").json();
+    awaitCollected();
     assertThat(done.get("leaked").get(0).asString()).isEqualTo(lost);
     assertThat(done.get("deleted_objects").asInt()).isEqualTo(1);
     assertThat(done.get("used_bytes").asInt()).isEqualTo(content.length);
@@ -208,8 +220,8 @@ class LeakedObjectSweepTest extends InspectionFixture {
     assertThat(content.array()).isEqualTo(random(1, 500));
   }
 
+  /** Both scans miss the object, so it is given up. The collector finds the clone. */
   @Test
-  @Tag("extended")
   void objects_that_clones_carry_from_group_to_group_behind_its_back_stay() throws IOException {
     List<InodeId> homes = List.of(directoryIn(1), directoryIn(2), directoryIn(3));
     AtomicReference<InodeId> file =
@@ -221,37 +233,94 @@ class LeakedObjectSweepTest extends InspectionFixture {
         delete(
             meddled(
                 (group, request) -> {
-                  boolean isNext =
-                      group == 3 ? scansChunks(request) : group == 2 && request.hasGetShared();
-                  if (isNext && reads.groupOf(file.get()) == group) {
+                  if (group > 1 && scansChunks(request) && reads.groupOf(file.get()) == group) {
                     file.set(cloneTo(file.get(), homes.get(group - 2), "file"));
                     removeForGood(homes.get(group - 1), "file");
                   }
                 }));
 
-    assertThat(reads.groupOf(file.get())).isEqualTo(1);
-    assertThat(sweep.count(ObjectDisposition.USED).objects()).isEqualTo(1);
+    assertThat(sweep.deleted()).isOne();
     assertThat(read(file.get())).isEqualTo(random(1, 500));
+    removeForGood(homes.get(0), "file");
+    assertThat(stored()).isEmpty();
   }
 
   @Test
   @Tag("extended")
-  void nothing_goes_while_files_are_cloned_without_a_pause() throws IOException {
+  void leaked_objects_go_although_files_are_cloned_before_every_request() throws IOException {
     InodeId file = write(root, "file", random(1, 500));
-    String lost = leak(1);
+    leak(1);
     age();
     AtomicInteger clones = new AtomicInteger();
-    UncachedMetadataReader busy =
-        meddled(
-            (group, request) -> {
-              if (group == 3 && request.getGetShared().getSlicesCount() > 0) {
-                cloneTo(file, root, "clone" + clones.incrementAndGet());
-              }
+
+    delete(meddled((group, request) -> cloneTo(file, root, "clone" + clones.incrementAndGet())));
+
+    assertThat(stored()).isEqualTo(keysOf(file));
+  }
+
+  @Test
+  void nothing_is_given_up_below_the_format_version_of_the_fence() throws IOException {
+    String lost = leak(1);
+    age();
+    UncachedMetadataReader held =
+        withRouting(
+            routing -> routing.toBuilder().setFormatVersion(FormatVersion.PREVIOUS).build());
+
+    assertThatThrownBy(() -> delete(held)).hasMessageContaining("needs format version 13");
+    sweep(held, false).run(Instant.now(), tiny());
+
+    assertThat(leaked).containsExactly(lost);
+    assertThat(stored()).containsExactly(lost);
+  }
+
+  @Test
+  void nothing_is_given_up_after_a_restore_during_the_sweep() throws IOException {
+    String lost = leak(1);
+    age();
+    AtomicInteger restores = new AtomicInteger();
+    UncachedMetadataReader restored =
+        withRouting(
+            routing -> {
+              Routing.Builder changed = routing.toBuilder();
+              changed.getFileSystemBuilder().setRestoredMillis(restores.incrementAndGet());
+              return changed.build();
             });
 
-    assertThatThrownBy(() -> delete(busy)).hasMessageContaining("being cloned");
-    assertThat(clones).hasValue(LeakedObjectSweep.SHARING_ATTEMPTS_MAX);
-    assertThat(stored()).contains(lost);
+    assertThatThrownBy(() -> delete(restored)).hasMessageContaining("was restored while gc ran");
+
+    awaitCollected();
+    assertThat(stored()).containsExactly(lost);
+  }
+
+  private UncachedMetadataReader withRouting(UnaryOperator<Routing> change) {
+    FileSystemMetadataClient real = reads.reader();
+    return new UncachedMetadataReader(
+        new FileSystemMetadataClient() {
+          @Override
+          public List<Session> sessions() throws IOException {
+            return real.sessions();
+          }
+
+          @Override
+          public Routing routing() {
+            return change.apply(real.routing());
+          }
+
+          @Override
+          public Routing latestRouting() throws IOException {
+            return change.apply(real.latestRouting());
+          }
+
+          @Override
+          public CompletableFuture<ReadReply> read(int group, ReadRequest.Builder request) {
+            return real.read(group, request);
+          }
+
+          @Override
+          public Scheduler scheduler() {
+            return real.scheduler();
+          }
+        });
   }
 
   @Test
@@ -282,7 +351,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
         List.of(
             request -> request.getScanChunks().getGarbage(),
             InspectionFixture::scansChunks,
-            ReadRequest.Builder::hasGetShared);
+            ReadRequest.Builder::hasFenceSlices);
     for (Predicate<ReadRequest.Builder> step : steps) {
       for (ErrorCode refusal : List.of(ErrorCode.TIMED_OUT, ErrorCode.BAD_REQUEST)) {
         UncachedMetadataReader failing =
@@ -302,7 +371,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
 
   @Test
   @Tag("extended")
-  void the_metadata_is_read_once_with_the_same_result_in_any_memory() throws IOException {
+  void a_dry_run_reads_the_metadata_once_with_the_same_result_in_any_memory() throws IOException {
     List<String> lost = new ArrayList<>(leakIntoFirstDirectory());
     List<String> needed = new ArrayList<>();
     for (int i = 0; i < 6; i++) {
@@ -319,103 +388,75 @@ class LeakedObjectSweepTest extends InspectionFixture {
     }
     mountAnew();
     age();
-    List<List<ReadRequest>> requests = new ArrayList<>();
 
     for (long memory : List.of(Long.MAX_VALUE, 500L, 1L)) {
       List<ReadRequest> sent = new ArrayList<>();
-      requests.add(sent);
       LeakedObjectSweep sweep =
           sweep(meddled((group, request) -> sent.add(request.build())), memory == 1);
       sweep.run(Instant.now(), new SortSpace(temporary, memory));
 
-      assertThat(sent.stream().filter(each -> scansChunks(each.toBuilder()))).hasSize(3);
+      assertThat(sent.stream().filter(each -> scansChunks(each.toBuilder())))
+          .hasSize(memory == 1 ? 6 : 3);
       assertThat(leaked).containsExactlyInAnyOrderElementsOf(lost);
       assertThat(sweep.count(ObjectDisposition.LEAKED).objects()).isEqualTo(lost.size());
       assertThat(sweep.count(ObjectDisposition.USED)).isEqualTo(new ObjectCount(6, 300));
     }
 
-    assertThat(requests).containsOnly(requests.get(0));
+    awaitCollected();
     assertThat(stored()).containsExactlyInAnyOrderElementsOf(needed);
     assertThat(OpenSpillFiles.in(temporary)).isEmpty();
   }
 
-  /** The second scan of the garbage precedes the first join, and the third the deletions. */
+  /** Each scan of the chunks precedes a join. */
   @ParameterizedTest
-  @ValueSource(ints = {2, 3})
-  void a_damaged_temporary_file_ends_it_without_deleting(int garbageScan) throws IOException {
+  @ValueSource(ints = {1, 2})
+  void a_damaged_temporary_file_ends_it_without_deleting(int scan) throws IOException {
     write(root, "file", random(1, 50));
     leak(1);
     leak(2);
+    write(directoryIn(1), "other", random(2, 50));
     mountAnew();
     age();
     AtomicInteger scans = new AtomicInteger();
     UncachedMetadataReader damaging =
         meddled(
             (group, request) -> {
-              if (group == 1
-                  && request.getScanChunks().getGarbage()
-                  && scans.incrementAndGet() == garbageScan) {
+              boolean isDue =
+                  scan == 1
+                      ? request.getScanChunks().getGarbage() && scans.get() == 3
+                      : scansChunks(request) && scans.get() == 3;
+              scans.addAndGet(scansChunks(request) ? 1 : 0);
+              if (isDue && group == 1) {
                 OpenSpillFiles.damage(temporary);
               }
             });
 
     assertThatThrownBy(() -> delete(damaging)).hasMessageContaining("is damaged");
-    assertThat(stored()).hasSize(3);
+    assertThat(stored()).hasSize(4);
     assertThat(OpenSpillFiles.in(temporary)).isEmpty();
-  }
-
-  /** A clone that the scan has missed may be dropped under a hold during a long join. */
-  @Test
-  void what_becomes_garbage_before_the_check_for_clones_stays() throws IOException {
-    String held = leak(1);
-    leak(2);
-    age();
-    Slice.Builder slice =
-        Slice.newBuilder()
-            .setId(SliceId.of(new SessionId(7), 1).value())
-            .setLength(100)
-            .setBlocks(1);
-    AtomicBoolean isDropped = new AtomicBoolean();
-
-    LeakedObjectSweep sweep =
-        delete(
-            meddled(
-                (group, request) -> isDropped.compareAndSet(false, request.hasGetShared()),
-                (request, reply) ->
-                    request.getScanChunks().getGarbage() && isDropped.get()
-                        ? reply.toBuilder().addSlices(slice).build()
-                        : reply));
-
-    assertThat(sweep.count(ObjectDisposition.QUEUED).objects()).isEqualTo(1);
-    assertThat(stored()).containsExactly(held);
   }
 
   /** The garbage row of a removed file names no slices, so no scan of the garbage finds them. */
   @Test
-  void a_clone_that_the_scan_missed_stays_if_it_is_removed_under_a_hold() throws IOException {
-    InodeId scanned = directoryIn(1);
-    InodeId unscanned = directoryIn(3);
-    AtomicReference<InodeId> file = new AtomicReference<>(write(unscanned, "file", random(1, 500)));
-    List<String> held = keysOf(file.get());
+  void what_both_scans_miss_stays_while_a_hold_is_open() throws IOException {
+    InodeId file = write(root, "file", random(1, 500));
+    List<String> held = keysOf(file);
     mountAnew();
-    leak(1);
     age();
-    AtomicBoolean isRemoved = new AtomicBoolean();
+    placeHold();
+    mount.meta.opens().reportNow();
+    vfs.entries().unlink(root, name("file"));
+    awaitThat(() -> reads.inodes(List.of(file.value())).isEmpty());
 
-    delete(
-        meddled(
-            (group, request) -> {
-              if (group == 3 && scansChunks(request)) {
-                file.set(cloneTo(file.get(), scanned, "clone"));
-                removeForGood(unscanned, "file");
-              } else if (request.hasGetShared() && !isRemoved.getAndSet(true)) {
-                placeHold();
-                mount.meta.opens().reportNow();
-                vfs.entries().unlink(scanned, name("clone"));
-                awaitThat(() -> reads.inodes(List.of(file.get().value())).isEmpty());
-              }
-            }));
+    LeakedObjectSweep sweep =
+        sweep(
+            meddled(
+                (group, request) -> {},
+                (request, reply) -> reply.toBuilder().clearScanned().build()),
+            true);
+    sweep.run(Instant.now(), tiny());
 
+    assertThat(sweep.deleted()).isOne();
     assertThat(stored()).isEqualTo(held);
   }
 
@@ -428,44 +469,34 @@ class LeakedObjectSweepTest extends InspectionFixture {
         CoordinateRequest.newBuilder().setChangeHolds(change), AdminClient.DEFAULT_TIMEOUT);
   }
 
-  /** A snapshot clones from its view, and the collector then removes the garbage row. */
+  /** The collector could not tell the two apart. */
   @Test
-  void what_moves_from_the_garbage_to_a_snapshot_during_the_join_stays() throws IOException {
-    String needed = leak(1);
-    leak(2);
+  void a_block_that_a_file_has_in_another_length_stays() throws IOException {
+    String used = keysOf(write(root, "file", random(1, 500))).get(0);
+    String other = put(used.replaceFirst("_500$", "_7"), 7);
+    mountAnew();
     age();
-    Slice.Builder slice =
-        Slice.newBuilder().setId(SliceId.of(new SessionId(7), 1).value()).setBlocks(1);
-    AtomicInteger garbageScans = new AtomicInteger();
 
-    delete(
-        meddled(
-            (group, request) -> {
-              if (group == 1 && request.getScanChunks().getGarbage()) {
-                garbageScans.incrementAndGet();
-              }
-            },
-            (request, reply) ->
-                request.hasGetShared() && garbageScans.get() == 3
-                    ? reply.toBuilder().addSlices(slice).build()
-                    : reply));
+    assertThat(delete(reads).deleted()).isZero();
 
-    assertThat(stored()).containsExactly(needed);
+    assertThat(stored()).containsExactlyInAnyOrder(used, other);
   }
 
   @Test
-  void more_leaked_objects_than_fit_in_a_request_are_each_deleted_once() throws IOException {
+  void more_leaked_objects_than_fit_in_a_request_are_each_given_up_once() throws IOException {
     MemoryObjectStore bucket = new MemoryObjectStore();
     List<String> needed = keysOf(write(root, "file", random(1, 50)));
     mountAnew();
     List<String> lost = new ArrayList<>();
     for (int i = 0; i < 12_000; i++) {
       long slice = SliceId.of(new SessionId(7), 1 + i / 13).value();
-      lost.add(ObjectKeys.block(uuid, slice, i % 13, 1));
+      lost.add(ObjectKeys.block(uuid, slice, i % 13, i % 13 == 12 ? 1 : BLOCK));
     }
     for (String key : Stream.concat(needed.stream(), lost.stream()).toList()) {
       bucket.putAndWait(key, List.of(ByteBuffer.allocate(1)));
     }
+    List<String> queued = new ArrayList<>();
+    placeHold(); // the cluster's own bucket does not have them
 
     LeakedObjectSweep sweep =
         new LeakedObjectSweep(
@@ -476,9 +507,19 @@ class LeakedObjectSweepTest extends InspectionFixture {
             TaskProgressListener.NONE);
     sweep.run(Instant.now(), new SortSpace(temporary, 100_000));
 
-    assertThat(leaked.stream().sorted().toList()).isEqualTo(lost.stream().sorted().toList());
+    reads.scan(
+        ScanChunks.newBuilder().setGarbage(true),
+        page -> {
+          for (Slice slice : page.getSlicesList()) {
+            ReferencedObjectSet objects = new ReferencedObjectSet();
+            objects.add(slice);
+            objects.forEach(
+                (id, block, length) -> queued.add(ObjectKeys.block(uuid, id, block, length)));
+          }
+        });
+    assertThat(queued.stream().sorted().toList()).isEqualTo(lost.stream().sorted().toList());
+    assertThat(leaked).hasSameSizeAs(lost);
     assertThat(sweep.count(ObjectDisposition.LEAKED).objects()).isEqualTo(lost.size());
-    assertThat(bucket.keys()).containsExactlyElementsOf(needed);
   }
 
   @Test
@@ -562,23 +603,6 @@ class LeakedObjectSweepTest extends InspectionFixture {
     assertThat(JournalClaimMarker.all(store, uuid)).isEmpty();
   }
 
-  @Test
-  void what_a_journal_without_a_claim_uploads_again_during_the_sweep_stays() throws IOException {
-    String again = leak(1);
-    leak(2);
-    age();
-
-    delete(
-        meddled(
-            (group, request) -> {
-              if (request.hasGetShared()) {
-                put(again, 100);
-              }
-            }));
-
-    assertThat(stored()).containsExactly(again);
-  }
-
   /** By the time chunks are scanned it has left the garbage, for a row that the scan has passed. */
   @Test
   void what_a_leader_has_announced_for_a_compaction_stays() throws IOException {
@@ -603,7 +627,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
     assertThat(stored()).containsExactly(announced);
   }
 
-  /** Without an age, only the order of the steps stands between a compaction and its objects. */
+  /** Without an age, only the fence stands between a compaction and its objects. */
   @Test
   @Tag("extended")
   void files_that_metaservers_and_the_command_compact_meanwhile_lose_nothing() throws Exception {

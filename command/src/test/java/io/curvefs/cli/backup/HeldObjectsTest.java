@@ -13,6 +13,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -54,14 +55,15 @@ class HeldObjectsTest extends InspectionFixture {
     List<String> backedUp = keysOf(file);
     int home = reads.groupOf(file);
     mountAnew();
-    leak(1);
+    AtomicBoolean isRemoved = new AtomicBoolean();
+    String leaked = leak(1);
     age();
     backUp();
 
     new LeakedObjectSweep(
             meddled(
                 (group, request) -> {
-                  if (group == home && scansChunks(request)) {
+                  if (group == home && scansChunks(request) && !isRemoved.getAndSet(true)) {
                     removeForGood(root, "file");
                   }
                 }),
@@ -70,7 +72,9 @@ class HeldObjectsTest extends InspectionFixture {
             key -> {},
             TaskProgressListener.NONE)
         .run(Instant.now(), SortSpace.ofHost());
-    assertThat(stored()).isEqualTo(backedUp);
+    // A backup holds everything that sessions which had ended before it have written.
+    awaitThat(() -> info().get("held_bytes").asInt() == BYTES + 100);
+    assertThat(stored()).containsAll(backedUp).contains(leaked);
 
     assertThat(curvefs("fs", "release-held", fileSystem).out()).contains("are being deleted");
     awaitThat(() -> stored().isEmpty());

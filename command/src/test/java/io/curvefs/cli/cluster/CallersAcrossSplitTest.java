@@ -406,7 +406,7 @@ class CallersAcrossSplitTest extends InspectionFixture {
   @ParameterizedTest
   @ValueSource(booleans = {false, true})
   @Tag("extended")
-  void gc_deletes_only_what_is_leaked(boolean splitsBetweenQueriesForClones) throws IOException {
+  void gc_deletes_only_what_is_leaked(boolean splitsAfterTheFence) throws IOException {
     makeDirectories(root);
     InodeId copy = write(low, "copy", new byte[0]);
     fill(low, 2100);
@@ -417,20 +417,21 @@ class CallersAcrossSplitTest extends InspectionFixture {
     leak(1);
     mountAnew();
     age();
+    AtomicBoolean hasMoved = new AtomicBoolean();
     UncachedMetadataReader interrupted =
         meddled(
             (group, request) -> {
               // The only reference moves from a file ahead of the scan to one behind it.
-              if (split == null && asksForSecondPage(request)) {
+              if (asksForSecondPage(request) && !hasMoved.getAndSet(true)) {
                 long handle = vfs.handles().open(copy, OpenMode.WRITE).handle();
                 assertThat(vfs.trees().cloneRange(original, copy, 0, 100)).isPositive();
                 vfs.handles().release(handle);
                 removeForGood(high, "original");
               }
-              boolean isSecondQuery =
-                  request.hasGetShared() && request.getGetShared().getSlicesCount() == 0;
               if (split == null
-                  && (splitsBetweenQueriesForClones ? isSecondQuery : asksForSecondPage(request))) {
+                  && (splitsAfterTheFence
+                      ? request.hasQueueLeakedObjects()
+                      : asksForSecondPage(request))) {
                 split();
               }
             });
@@ -447,6 +448,7 @@ class CallersAcrossSplitTest extends InspectionFixture {
         new LeakedObjectSweep.SweepOptions(Duration.ofDays(1), true, Set.of());
     new LeakedObjectSweep(through, store, delete, key -> {}, TaskProgressListener.NONE)
         .run(Instant.now(), new SortSpace(temporary, 1 << 20));
+    awaitCollected();
   }
 
   @Test

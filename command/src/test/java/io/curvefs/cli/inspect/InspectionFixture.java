@@ -27,6 +27,7 @@ import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.Session;
+import io.curvefs.proto.Slice;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.ChunkLayout;
@@ -323,6 +324,18 @@ public abstract class InspectionFixture {
         ReadRequest.newBuilder().setScanChunks(ScanChunks.newBuilder().setInode(file.value()));
     int group = reads.groupOf(file);
     awaitThat(() -> reads.reader().read(group, rows).join().getScannedCount() == 0);
+  }
+
+  /** Returns when no garbage row or retained slice names an object. */
+  protected void awaitCollected() throws IOException {
+    awaitThat(
+        () -> {
+          List<Slice> queued = new ArrayList<>();
+          reads.scan(
+              ScanChunks.newBuilder().setGarbage(true),
+              page -> queued.addAll(page.getSlicesList()));
+          return queued.isEmpty();
+        });
   }
 
   /** What is waited for. */

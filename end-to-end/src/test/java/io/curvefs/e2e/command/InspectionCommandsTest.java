@@ -137,7 +137,10 @@ class InspectionCommandsTest {
 
     assertThat(deleted.get("leaked")).isNotEmpty();
     for (JsonNode key : deleted.get("leaked")) {
-      assertThat(cluster.objects()).noneMatch(each -> each.endsWith(key.asString()));
+      Await.until(
+          "its deletion",
+          LONG,
+          () -> cluster.objects().stream().noneMatch(each -> each.endsWith(key.asString())));
     }
     assertThat(cluster.fsck(fileSystem, "--read").ok().out()).contains("is consistent");
     assertThat(Shell.bash(mount.root(), "cat kept")).contains("kept");

@@ -113,7 +113,7 @@ class RecoverySmokeTest {
 
     assertThat(gc("--delete", "--force").get("deleted_objects").asInt()).isOne();
 
-    assertThat(objectsOfLength(200_002)).isEmpty();
+    Await.until("its deletion", TIMEOUT, () -> objectsOfLength(200_002).isEmpty());
     assertTreeIsUnchanged();
   }
 

@@ -75,6 +75,7 @@ public record RequestAuthorizer(
     return switch (kind) {
       case GET_DISCARDS -> true; // takes freed blocks, and releases them for reuse
       case AWAIT_MAPPED_RECALL, AWAIT_UPLOAD_REQUESTS -> true; // only writers have recalls or marks
+      case FENCE_SLICES, QUEUE_LEAKED_OBJECTS -> true;
       case VIEW -> true; // can release the view of a running snapshot
       case LOOKUP,
           GET_INODES,

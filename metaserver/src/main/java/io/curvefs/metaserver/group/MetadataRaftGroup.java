@@ -174,6 +174,11 @@ public final class MetadataRaftGroup {
     return scheduler;
   }
 
+  /** Returns the cluster's format version, as far as this server knows. */
+  public int formatVersion() {
+    return formatVersion.getAsInt();
+  }
+
   /** Whether the holders of removed files may be written to the rows. */
   public boolean storesHolders() {
     return formatVersion.getAsInt() > FormatVersion.PREVIOUS;

@@ -17,6 +17,13 @@ public final class MutationPlanner {
       throws ErrorCodeException, CannotPlanYetException {
     MutationPlan plan = planOperation(request, context);
     SnapshotChecks.check(plan, context);
+    for (MutationPlan.PartitionEffect step : plan.steps()) {
+      if (context.commitsGivenUpData(step.effect())) {
+        throw new ErrorCodeException(
+            ErrorCode.ESTALE,
+            "'curvefs gc' has given up the data, because its writer's session had ended");
+      }
+    }
     return plan;
   }
 

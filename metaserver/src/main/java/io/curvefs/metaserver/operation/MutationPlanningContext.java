@@ -9,6 +9,7 @@ import io.curvefs.proto.Chunk;
 import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Dentry;
+import io.curvefs.proto.Effect;
 import io.curvefs.proto.HeldLocks;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Timestamp;
@@ -108,6 +109,9 @@ public interface MutationPlanningContext {
    * Whether a commit of journaled blocks would undo a later change. The file must be in this group.
    */
   boolean undoesLaterChange(Inode file, CommitExtents commit);
+
+  /** Whether an effect would give a file data that {@code curvefs gc} has given up. */
+  boolean commitsGivenUpData(Effect effect);
 
   /** Returns a chunk of a local file, or null if all of it is a hole. */
   @Nullable Chunk chunk(Inode file, int index);

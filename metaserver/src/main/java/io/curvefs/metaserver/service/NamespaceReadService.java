@@ -106,6 +106,9 @@ record NamespaceReadService(
     if (request.hasAwaitUploads() || request.hasAwaitUploadRequests() || request.hasListPending()) {
       return pendingWrites.handle(group, leadership, request);
     }
+    if (request.hasFenceSlices() || request.hasQueueLeakedObjects()) {
+      return LeakedObjectService.handle(group, leadership, request);
+    }
     if (request.hasGetSpace()
         || request.hasCheckSpace()
         || request.hasGetDiscards()
@@ -279,6 +282,8 @@ record NamespaceReadService(
           CHECK_SPACE,
           GET_HELD_SPACE,
           GET_DISCARDS,
+          FENCE_SLICES,
+          QUEUE_LEAKED_OBJECTS,
           GET_LOST_REPLY,
           AWAIT_MAPPED_RECALL,
           AWAIT_UPLOADS,
@@ -322,6 +327,8 @@ record NamespaceReadService(
           CHECK_SPACE,
           GET_HELD_SPACE,
           GET_DISCARDS,
+          FENCE_SLICES,
+          QUEUE_LEAKED_OBJECTS,
           GET_LOST_REPLY,
           AWAIT_MAPPED_RECALL,
           AWAIT_UPLOADS,

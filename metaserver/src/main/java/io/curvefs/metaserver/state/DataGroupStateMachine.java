@@ -112,6 +112,14 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
           RetainedObjects.add(rows, entry.getRetainObjects());
           yield applied();
         }
+        case FENCE_SLICES -> {
+          GivenUpSlices.fence(rows, entry.getFenceSlices());
+          yield applied();
+        }
+        case QUEUE_LEAKED_OBJECTS -> {
+          GivenUpSlices.queue(rows, entry.getQueueLeakedObjects(), index);
+          yield applied();
+        }
         case RESERVE_SLICE -> applied().toBuilder().setNumber(index).build();
         case HOLD_BLOCK_GROUPS ->
             new SpaceEntryApplier(rows, index).hold(entry.getHoldBlockGroups());
@@ -169,6 +177,7 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
       }
     }
     SmallWritesFence.check(rows, mutation);
+    GivenUpSlices.check(rows, mutation);
     EffectApplier applier =
         new EffectApplier(
             rows,

@@ -202,10 +202,6 @@ public final class PagedRowScanner {
         });
   }
 
-  /**
-   * Unless a file is excepted, removed files count until the collector has taken their chunks: a
-   * hold may need their objects, and their garbage rows name no slices.
-   */
   public ReadReply shared(GetShared get) throws ErrorCodeException {
     long except = get.getExceptInode();
     requireAtMost(SLICES_MAX, get.getSlicesCount(), "slices");
@@ -216,13 +212,8 @@ public final class PagedRowScanner {
                 .setFileSystem(fileSystem)
                 .addAllSlices(get.getSlicesList())
                 .build(),
-            inode ->
-                except == 0
-                    || (inode != except && SharedSliceIndex.exists(rows, fileSystem, inode)));
-    return ReadReply.newBuilder()
-        .addAllSlices(answer.getUsedList())
-        .setLastSharing(answer.getLastSharing())
-        .build();
+            inode -> inode != except && SharedSliceIndex.exists(rows, fileSystem, inode));
+    return ReadReply.newBuilder().addAllSlices(answer.getUsedList()).build();
   }
 
   private static void requireAtMost(int max, int count, String what) throws ErrorCodeException {

@@ -42,6 +42,7 @@ public final class RowKeys {
   static final byte RETAINED_SLICE = 0x66;
   static final byte RETAINED_BYTES = 0x67;
   private static final byte WRITE_INTENT = 0x68;
+  private static final byte FENCED_SLICES = 0x6F;
   static final byte ORPHAN = 0x70;
   static final byte TRASHED_NAME = 0x71;
   static final byte TRASHED_TIME = 0x72;
@@ -150,6 +151,11 @@ public final class RowKeys {
     return table(SMALL_WRITES_FENCE, fileSystem);
   }
 
+  /** Key of the slices of one writer that {@code curvefs gc} has given up. */
+  public static byte[] fencedSlices(int fileSystem, long writer) {
+    return key(FENCED_SLICES, fileSystem, writer, 0).array();
+  }
+
   public static byte[] partition(int fileSystem, int partition) {
     return ByteBuffer.allocate(9).put(PARTITION).putInt(fileSystem).putInt(partition).array();
   }
@@ -195,6 +201,7 @@ public final class RowKeys {
         table(PENDING_WRITES_ENABLED, fileSystem),
         table(RETAINED_SLICE, fileSystem),
         table(RETAINED_BYTES, fileSystem),
+        table(FENCED_SLICES, fileSystem),
         table(WRITE_INTENT, fileSystem));
   }
 

@@ -15,6 +15,7 @@ import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.AllocationRequest;
 import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.FileLockRows;
+import io.curvefs.metaserver.state.GivenUpSlices;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.PendingWriteRows;
 import io.curvefs.metaserver.state.TransactionLocks;
@@ -26,6 +27,7 @@ import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Deleter;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.proto.Effect;
 import io.curvefs.proto.HeldLocks;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.MutateRequest;
@@ -192,6 +194,11 @@ public class LocalPlanningContext implements MutationPlanningContext {
   @Override
   public @Nullable Chunk chunk(Inode file, int index) {
     return namespace.chunk(file, index);
+  }
+
+  @Override
+  public boolean commitsGivenUpData(Effect effect) {
+    return new GivenUpSlices(namespace).areCommittedBy(effect);
   }
 
   @Override

@@ -299,6 +299,11 @@ final class Machine {
     }
 
     @Override
+    public boolean commitsGivenUpData(Effect effect) {
+      return new GivenUpSlices(namespace()).areCommittedBy(effect);
+    }
+
+    @Override
     public boolean undoesLaterChange(Inode file, CommitExtents commit) {
       return namespace().undoesLaterChange(file, commit);
     }

@@ -12,21 +12,21 @@ import io.curvefs.simulation.SimulatedMount;
 import java.util.ArrayList;
 import java.util.List;
 
-/** The directories of the data workload. A file is stored in the Raft group of its directory. */
+/** The directories of a workload. A file is stored in the Raft group of its directory. */
 final class DataDirectories {
-  private static final ByteString TOP = ByteString.copyFromUtf8("data");
-
   private final Scenario scenario;
+  private final ByteString topName;
   private final List<InodeId> directories = new ArrayList<>();
   private InodeId top = InodeId.ROOT;
   private int names;
 
-  DataDirectories(Scenario scenario) {
+  DataDirectories(Scenario scenario, String name) {
+    this.topName = ByteString.copyFromUtf8(name);
     this.scenario = scenario;
   }
 
   void setUp() throws ErrorCodeException {
-    top = scenario.createDirectory(TOP);
+    top = scenario.createDirectory(topName);
     while (directories.stream().map(InodeId::partition).distinct().count()
         < scenario.fileSystem().getPartitionGroupsCount()) {
       add(scenario.observer());
@@ -62,7 +62,7 @@ final class DataDirectories {
 
   /** Also removes what operations with unknown outcomes have created. */
   void removeAll() throws ErrorCodeException {
-    removeTree(scenario.observer().namespace(), InodeId.ROOT, TOP);
+    removeTree(scenario.observer().namespace(), InodeId.ROOT, topName);
   }
 
   private static void removeTree(NamespaceClient namespace, InodeId parent, ByteString name)

@@ -52,7 +52,7 @@ public final class DataWorkload implements Workload {
     simulation = scenario.simulation();
     checker = new ObjectChecker(scenario);
     sweeper = new Sweeper(scenario, checker);
-    directories = new DataDirectories(scenario);
+    directories = new DataDirectories(scenario, "data");
   }
 
   @Override

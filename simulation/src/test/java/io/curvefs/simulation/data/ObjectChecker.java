@@ -90,6 +90,11 @@ final class ObjectChecker {
     committed.addAll(needed.keySet());
   }
 
+  boolean isNeeded(String key) {
+    checkFiles();
+    return needed.containsKey(key);
+  }
+
   private void checkMayBeGone(FileModel file) {
     assertThat(file.mayBeRemoved()).as("%s is gone, so it was removed", file).isTrue();
     assertThat(file.holders)

@@ -7,6 +7,7 @@ import io.curvefs.admin.sort.ExternalSort;
 import io.curvefs.admin.sort.SortSpace;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.inspect.UncachedInodeReader.ResultVisitor;
+import io.curvefs.id.SliceId;
 import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.BucketProbe;
@@ -15,20 +16,20 @@ import io.curvefs.objectstore.JournalClaimMarker;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FenceSlices;
 import io.curvefs.proto.FileSystem;
-import io.curvefs.proto.GetShared;
-import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.QueueLeakedObjects;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Routing;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.Slice;
 import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.HoldStates;
-import io.curvefs.slice.ObjectDeletionPolicy;
-import io.curvefs.slice.ObjectDeletionPolicy.Verdict;
-import io.curvefs.slice.ObjectFacts;
-import io.curvefs.slice.ObjectFacts.Fact;
+import io.curvefs.slice.LeakedObjects;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
 import java.time.Duration;
@@ -37,35 +38,32 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.EnumMap;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
-import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Consumer;
+import java.util.function.LongPredicate;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Finds objects that are not referenced and never will be, and optionally deletes them. It gathers
- * facts in the order that {@link ObjectDeletionPolicy#decide} requires, so it is safe while mounts
- * and metaservers are running. Not thread-safe; single use.
+ * Finds objects that are not referenced, and optionally gives them up to the metaservers. It
+ * deletes no data object itself. Not thread-safe; single use.
  *
- * <p>Invariant: an object is deleted only if it was listed before the sessions and the metadata
- * were read, and no fact gathered since keeps it. An object without a reference looks leaked, so
- * the sort must never lose a record: it fails instead, and deletions begin only after the listing
- * has been joined with all references.
+ * <p>Invariant: an object is given up only if a scan that began after all groups had fenced it has
+ * found it in no chunk. From then on only shared chunks can have it, which the collector checks, as
+ * it checks the holds. The first scan, the sessions, the claims and the age only choose what to
+ * fence, so that the fence rejects no commit that is still expected.
+ *
+ * <p>An object without a reference looks leaked, so a sort must never lose a record: it fails
+ * instead.
  */
 public final class LeakedObjectSweep {
-  private static final int SLICES_PER_REQUEST = 5000;
-
-  /** The maximum number of attempts to query all groups without a concurrent clone. */
-  static final int SHARING_ATTEMPTS_MAX = 50;
-
   /** Why an object is kept, or that it is leaked. */
   public enum ObjectDisposition {
     /** Referenced by a file that is linked, in the trash, or open. */
@@ -83,22 +81,6 @@ public final class LeakedObjectSweep {
     LEAKED
   }
 
-  /** What the listing and the scans have found out about an object. */
-  private enum Finding {
-    OLD,
-    YOUNG,
-    IN_GARBAGE,
-    IN_FILE,
-    IN_CLONE,
-    /** Old, and no clone references it. */
-    NOT_CLONED,
-    /** Also still old in the second listing. */
-    STILL_OLD,
-    UPLOADED_AGAIN,
-    /** Missing from the second listing, so the collector has deleted it. */
-    GONE
-  }
-
   /**
    * The options of a sweep.
    *
@@ -112,15 +94,20 @@ public final class LeakedObjectSweep {
   private final FileSystem fileSystem;
   private final SweepOptions options;
 
-  /** Receives the key of each leaked object, after its deletion if deletion is enabled. */
+  /** Receives the key of each leaked object, after it was given up if deletion is enabled. */
   private final Consumer<String> listener;
 
   private final TaskProgressListener progress;
   private final Map<ObjectDisposition, ObjectCount> counts = new EnumMap<>(ObjectDisposition.class);
   private final Map<JournalClaimMarker, ObjectCount> claimed = new LinkedHashMap<>();
   private final Map<Integer, JournalClaimMarker> claims = new HashMap<>();
-  private Set<Integer> liveSessions = Set.of();
-  private ObjectFacts ofBucket = ObjectFacts.of(ObjectFacts.Source.LISTING);
+  private final Set<Integer> liveSessions = new HashSet<>();
+
+  /** The writers of the fenced slices. The second scan sorts no references of others. */
+  private final Set<Long> fencedWriters = new HashSet<>();
+
+  private long restoredMillis;
+  private int queueRequests;
   private long foreign;
   private long deleted;
 
@@ -152,7 +139,7 @@ public final class LeakedObjectSweep {
     return foreign;
   }
 
-  /** Returns the number of objects deleted so far. Also valid after a failure. */
+  /** Returns the number of objects given up so far. Also valid after a failure. */
   public long deleted() {
     return deleted;
   }
@@ -166,14 +153,7 @@ public final class LeakedObjectSweep {
     requireSameFileSystem();
     requireClaims();
     if (options.delete) {
-      String cluster = reads.reader().latestRouting().getClusterUuid();
-      new BucketOwnership(store, fileSystem.getUuid(), cluster).requireNotRevoked();
-      requireNoLaterHistory();
-      if (HoldStates.salvage(reads.reader().latestRouting().getFileSystem().getHolds())
-          .isPresent()) {
-        throw new IOException(HoldStates.explainSalvage(fileSystem.getName()));
-      }
-      ofBucket = ofBucket.with(Fact.BUCKET_REVOKED, false);
+      requireCompleteMetadata();
     }
     Scheduler scheduler = reads.reader().scheduler();
     String prefix = ObjectKeys.prefix(fileSystem.getUuid());
@@ -184,31 +164,11 @@ public final class LeakedObjectSweep {
                     List.of(now, BucketProbe.storeTime(store, prefix, scheduler.random())))
                 : now)
             .minus(options.age);
-    try (ExternalSort<ObjectRecord> all = ObjectRecord.newSort(space);
-        ExternalSort<ObjectRecord> unreferenced = ObjectRecord.newSort(space)) {
-      addListing(all, old);
-      liveSessions = liveSessions();
-      readClaims();
-      requireSameFileSystem();
-      addReferences(all);
-      readClaims();
-      join(
-          all,
-          "comparing objects",
-          some -> {
-            for (ObjectRecord object : withoutClones(some)) {
-              unreferenced.add(object);
-            }
-          });
-      requireSameFileSystem();
-      if (!unreferenced.isEmpty()) {
-        addGarbage(unreferenced);
-        join(
-            unreferenced,
-            options.delete ? "deleting objects" : "counting leaked objects",
-            options.delete
-                ? some -> delete(withoutClones(some), old)
-                : some -> report(withoutClones(some)));
+    try (ExternalSort<ObjectRecord> fenced = ObjectRecord.newSort(space)) {
+      findLeaked(old, space, options.delete ? some -> fence(some, fenced) : this::report);
+      if (!fenced.isEmpty()) {
+        addChunks(fenced, slice -> fencedWriters.contains(new SliceId(slice).writer()));
+        join(fenced, "giving up objects", this::giveUp);
       }
     }
     if (options.delete && !options.lostJournals.isEmpty()) {
@@ -224,12 +184,41 @@ public final class LeakedObjectSweep {
     }
   }
 
-  /** The objects of a later history look like leaked ones. */
-  private void requireNoLaterHistory() throws IOException {
+  /** The objects of another cluster, of a later history and of lost rows look like leaked ones. */
+  private void requireCompleteMetadata() throws IOException {
+    Routing routing = reads.reader().latestRouting();
+    restoredMillis = routing.getFileSystem().getRestoredMillis();
+    new BucketOwnership(store, fileSystem.getUuid(), routing.getClusterUuid()).requireNotRevoked();
     Optional<String> later =
         BackupHistory.findLater(store, () -> reads.reader().latestRouting().getFileSystem());
     if (later.isPresent()) {
       throw new IOException(BackupHistory.explain(fileSystem, later.get()));
+    }
+    if (HoldStates.salvage(routing.getFileSystem().getHolds()).isPresent()) {
+      throw new IOException(HoldStates.explainSalvage(fileSystem.getName()));
+    }
+    if (!LeakedObjects.canBeGivenUp(routing.getFormatVersion())) {
+      throw new IOException(LeakedObjects.NEEDS_FORMAT);
+    }
+  }
+
+  /**
+   * Passes on the objects that seem leaked. The listing comes after the scans, so that it lacks the
+   * objects that the collector has deleted meanwhile.
+   */
+  private void findLeaked(Instant old, SortSpace space, ResultVisitor<List<ObjectRecord>> leaked)
+      throws IOException {
+    try (ExternalSort<ObjectRecord> all = ObjectRecord.newSort(space)) {
+      liveSessions.addAll(liveSessions());
+      // The output of a compaction moves from the garbage to a chunk, and a held object back.
+      addGarbage(all);
+      addChunks(all, slice -> true);
+      addGarbage(all);
+      addListing(all, old);
+      liveSessions.addAll(liveSessions());
+      readClaims();
+      requireSameFileSystem(); // the file of each listed object is in one of these groups
+      join(all, "comparing objects", leaked);
     }
   }
 
@@ -284,77 +273,91 @@ public final class LeakedObjectSweep {
         });
   }
 
-  /**
-   * Counts the listed objects that a known fact keeps, and passes on the others, as many at a time
-   * as fit in a request.
-   */
+  /** Counts the listed objects that are kept, and passes on the others in batches. */
   private void join(
-      ExternalSort<ObjectRecord> records, String task, ResultVisitor<List<ObjectRecord>> candidates)
+      ExternalSort<ObjectRecord> records, String task, ResultVisitor<List<ObjectRecord>> leaked)
       throws IOException {
-    Join join = new Join(candidates);
+    Join join = new Join(leaked);
     records.drain(task, progress, join::add);
     join.finish();
   }
 
-  /** Judges each listed object once all of its records have arrived. */
+  /**
+   * Judges each listed object once all records of its block have arrived. The collector identifies
+   * an object by its slice and block, so a reference keeps that block in any length.
+   */
   private final class Join {
     private final ResultVisitor<List<ObjectRecord>> next;
-    private final List<ObjectRecord> candidates = new ArrayList<>();
-    private @Nullable ObjectRecord listed;
-    private Finding finding = Finding.OLD;
+    private final List<ObjectRecord> leaked = new ArrayList<>();
+    private final List<ObjectRecord> listed = new ArrayList<>();
+    private @Nullable ObjectRecord previous;
+    private boolean isInFile;
+    private boolean isInGarbage;
 
     Join(ResultVisitor<List<ObjectRecord>> next) {
       this.next = next;
     }
 
     void add(ObjectRecord record) throws IOException {
-      if (listed == null || !listed.isSameObject(record)) {
+      if (previous != null
+          && (previous.slice() != record.slice() || previous.block() != record.block())) {
         judge();
-        listed = record.isReference() ? null : record;
-        finding = Finding.OLD;
       }
-      finding =
-          switch (record.kind()) {
-            case LISTED, LISTED_IN_ARCHIVE -> finding;
-            case LISTED_YOUNG -> Finding.YOUNG;
-            case IN_GARBAGE -> finding == Finding.IN_FILE ? finding : Finding.IN_GARBAGE;
-            case IN_CHUNK, IN_SHARED_CHUNK -> Finding.IN_FILE;
-          };
+      previous = record;
+      if (!record.isReference()) {
+        listed.add(record);
+      } else if (record.kind() == Kind.IN_GARBAGE) {
+        isInGarbage = true;
+      } else {
+        isInFile = true;
+      }
     }
 
     private void judge() throws IOException {
-      if (listed == null) {
-        return;
+      for (ObjectRecord object : listed) {
+        ObjectDisposition disposition = dispositionOf(object);
+        if (disposition != ObjectDisposition.LEAKED) {
+          tally(object, disposition);
+        } else {
+          leaked.add(object);
+        }
+        if (leaked.size() == LeakedObjects.FENCED_SLICES_MAX) {
+          next.visit(leaked);
+          leaked.clear();
+        }
       }
-      Verdict verdict = verdict(listed, finding);
-      if (verdict.isFinalKeep()) {
-        tally(listed, verdict);
-        return;
+      listed.clear();
+      isInFile = false;
+      isInGarbage = false;
+    }
+
+    private ObjectDisposition dispositionOf(ObjectRecord object) {
+      if (isInFile) {
+        return ObjectDisposition.USED;
       }
-      candidates.add(listed);
-      if (candidates.size() == SLICES_PER_REQUEST) {
-        next.visit(candidates);
-        candidates.clear();
+      if (isInGarbage) {
+        return ObjectDisposition.QUEUED;
       }
+      if (liveSessions.contains(sessionOf(object))) {
+        return ObjectDisposition.SESSION;
+      }
+      if (claims.containsKey(sessionOf(object))) {
+        return ObjectDisposition.JOURNAL;
+      }
+      return object.kind() == Kind.LISTED_YOUNG
+          ? ObjectDisposition.YOUNG
+          : ObjectDisposition.LEAKED;
     }
 
     void finish() throws IOException {
       judge();
-      if (!candidates.isEmpty()) {
-        next.visit(candidates);
+      if (!leaked.isEmpty()) {
+        next.visit(leaked);
       }
     }
   }
 
-  private Verdict verdict(ObjectRecord object, Finding finding) {
-    return ObjectDeletionPolicy.decide(
-        withFinding(ofBucket, finding)
-            .with(Fact.SESSION_LIVE, liveSessions.contains(sessionOf(object)))
-            .with(Fact.JOURNAL_CLAIM, claims.containsKey(sessionOf(object))));
-  }
-
-  private void tally(ObjectRecord listed, Verdict verdict) {
-    ObjectDisposition disposition = dispositionOf(verdict);
+  private void tally(ObjectRecord listed, ObjectDisposition disposition) {
     ObjectCount object = new ObjectCount(1, listed.value());
     counts.merge(disposition, object, ObjectCount::plus);
     if (disposition == ObjectDisposition.JOURNAL) {
@@ -365,48 +368,6 @@ public final class LeakedObjectSweep {
 
   private static int sessionOf(ObjectRecord object) {
     return (int) (object.slice() >>> Integer.SIZE);
-  }
-
-  /** Adds the facts that a finding implies once the scans have ended. */
-  private static ObjectFacts withFinding(ObjectFacts facts, Finding finding) {
-    ObjectFacts old =
-        facts.with(Fact.FILE_REFERENCE, false).with(Fact.QUEUED, false).with(Fact.YOUNG, false);
-    ObjectFacts notCloned = old.with(Fact.CLONE_REFERENCE, false);
-    return switch (finding) {
-      case IN_FILE -> facts.with(Fact.FILE_REFERENCE, true);
-      case IN_GARBAGE, GONE -> facts.with(Fact.QUEUED, true);
-      case YOUNG -> old.with(Fact.YOUNG, true);
-      case OLD -> old;
-      case IN_CLONE -> old.with(Fact.CLONE_REFERENCE, true);
-      case NOT_CLONED -> notCloned;
-      case UPLOADED_AGAIN -> notCloned.with(Fact.UPLOADED_AGAIN, true);
-      case STILL_OLD -> notCloned.with(Fact.UPLOADED_AGAIN, false);
-    };
-  }
-
-  /** A dry run gathers fewer facts, and counts an object as leaked if none of them keeps it. */
-  private static ObjectDisposition dispositionOf(Verdict verdict) {
-    if (!verdict.isFinalKeep()) {
-      return ObjectDisposition.LEAKED;
-    }
-    return switch (Objects.requireNonNull(verdict.reason())) {
-      case FILE_REFERENCE, CLONE_REFERENCE -> ObjectDisposition.USED;
-      case QUEUED -> ObjectDisposition.QUEUED;
-      case SESSION_LIVE -> ObjectDisposition.SESSION;
-      case JOURNAL_CLAIM -> ObjectDisposition.JOURNAL;
-      case YOUNG, UPLOADED_AGAIN -> ObjectDisposition.YOUNG;
-      case BUCKET_REVOKED,
-          WRITE_PENDING,
-          COMMIT_SENT,
-          HOLD_OPEN,
-          COMPACTION_UNSETTLED,
-          UPLOAD_IN_FLIGHT,
-          SHARED,
-          HOLD_PLACED_SINCE,
-          LEADER_CHANGED,
-          BACKUP_REFERENCE ->
-          throw new IllegalStateException("a sweep never finds " + verdict.reason());
-    };
   }
 
   private Set<Integer> liveSessions() throws IOException {
@@ -421,12 +382,7 @@ public final class LeakedObjectSweep {
     }
   }
 
-  /**
-   * Scans the garbage before the chunks, because a compaction's output moves from there into a
-   * chunk, and after them, because a backup may need objects that moved the other way.
-   */
-  private void addReferences(ExternalSort<ObjectRecord> into) throws IOException {
-    addGarbage(into);
+  private void addChunks(ExternalSort<ObjectRecord> into, LongPredicate slices) throws IOException {
     reads.scan(
         ScanChunks.newBuilder(),
         progress,
@@ -434,11 +390,15 @@ public final class LeakedObjectSweep {
           for (ScannedChunk each : page.getScannedList()) {
             Kind kind =
                 each.getHolder() == ScannedChunk.Holder.DELETED ? Kind.IN_GARBAGE : Kind.IN_CHUNK;
-            ObjectRecord.addReferences(
-                into, ReferencedObjectSet.of(each.getChunk().getExtentsList()), kind, 0, 0);
+            ReferencedObjectSet objects = new ReferencedObjectSet();
+            for (Extent extent : each.getChunk().getExtentsList()) {
+              if (extent.getSlice() != 0 && slices.test(extent.getSlice())) {
+                objects.add(extent);
+              }
+            }
+            ObjectRecord.addReferences(into, objects, kind, 0, 0);
           }
         });
-    addGarbage(into);
   }
 
   private void addGarbage(ExternalSort<ObjectRecord> into) throws IOException {
@@ -454,106 +414,65 @@ public final class LeakedObjectSweep {
         });
   }
 
-  /**
-   * Counts the candidates that a clone references, and returns the others. A clone may have moved a
-   * reference from an unscanned file to an already scanned one, and a snapshot from the garbage.
-   */
-  private List<ObjectRecord> withoutClones(List<ObjectRecord> candidates) throws IOException {
-    ReferencedObjectSet doubtful = new ReferencedObjectSet();
-    for (ObjectRecord object : candidates) {
-      doubtful.add(Slice.newBuilder().setId(object.slice()).setBlocks(1 << object.block()).build());
-    }
-    Map<Long, Integer> used = shared(doubtful.toSlices());
-    List<ObjectRecord> notCloned = new ArrayList<>();
-    for (ObjectRecord object : candidates) {
-      if ((used.getOrDefault(object.slice(), 0) & (1 << object.block())) != 0) {
-        tally(object, verdict(object, Finding.IN_CLONE));
-      } else {
-        notCloned.add(object);
-      }
-    }
-    return notCloned;
-  }
-
-  /**
-   * Returns the blocks of each slice that shared chunks reference, read while no clone was made. A
-   * split between the two rounds changes the set of groups, and so repeats them too.
-   */
-  private Map<Long, Integer> shared(List<Slice> slices) throws IOException {
-    for (int attempt = 0; attempt < SHARING_ATTEMPTS_MAX; attempt++) {
-      Map<Integer, ReadReply> first =
-          reads.readAll(
-              ReadRequest.newBuilder().setGetShared(GetShared.newBuilder().addAllSlices(slices)));
-      requireSameFileSystem();
-      Map<Integer, ReadReply> second =
-          reads.readAll(ReadRequest.newBuilder().setGetShared(GetShared.getDefaultInstance()));
-      if (lastSharings(first).equals(lastSharings(second))) {
-        Map<Long, Integer> used = new HashMap<>();
-        for (ReadReply answer : first.values()) {
-          answer
-              .getSlicesList()
-              .forEach(slice -> used.merge(slice.getId(), slice.getBlocks(), (a, b) -> a | b));
-        }
-        return used;
-      }
-    }
-    throw new IOException(
-        "files are being cloned continuously, so shared objects cannot be determined:"
-            + " try again when cloning has finished");
-  }
-
-  private static Map<Integer, Long> lastSharings(Map<Integer, ReadReply> answers) {
-    Map<Integer, Long> last = new HashMap<>();
-    answers.forEach((group, answer) -> last.put(group, answer.getLastSharing()));
-    return last;
-  }
-
   private void report(List<ObjectRecord> leaked) {
-    byKey(leaked)
-        .forEach(
-            (key, object) -> {
-              tally(object, verdict(object, Finding.NOT_CLONED));
-              listener.accept(key);
-            });
+    for (ObjectRecord object : leaked) {
+      tally(object, ObjectDisposition.LEAKED);
+      listener.accept(ObjectKeys.block(object.key(fileSystem.getUuid())));
+    }
   }
 
-  /** Keys differ from the records' order within a slice: block 10 precedes block 2. */
-  private NavigableMap<String, ObjectRecord> byKey(List<ObjectRecord> objects) {
-    NavigableMap<String, ObjectRecord> byKey = new TreeMap<>();
-    objects.forEach(one -> byKey.put(ObjectKeys.block(one.key(fileSystem.getUuid())), one));
-    return byKey;
+  /** Makes all groups reject commits of the objects. The children of a split inherit that. */
+  private void fence(List<ObjectRecord> objects, ExternalSort<ObjectRecord> fenced)
+      throws IOException {
+    List<Long> slices = objects.stream().map(ObjectRecord::slice).distinct().toList();
+    reads.readAll(
+        ReadRequest.newBuilder().setFenceSlices(FenceSlices.newBuilder().addAllSlices(slices)));
+    slices.forEach(slice -> fencedWriters.add(new SliceId(slice).writer()));
+    for (ObjectRecord object : objects) {
+      fenced.add(object);
+    }
   }
 
   /**
-   * Lists each object again just before deleting it, because a journal recovered after a crash
-   * uploads its blocks again under the same keys and then commits them.
+   * Hands objects to the collectors, in turn to those of the partitions that the sweep began with.
    */
-  private void delete(List<ObjectRecord> leaked, Instant old) throws IOException {
-    NavigableMap<String, ObjectRecord> left = byKey(leaked);
-    while (!left.isEmpty()) {
-      String first = left.firstKey();
-      String directory = first.substring(0, first.lastIndexOf('/') + 1);
-      ObjectListPage page =
-          store.list(directory, first.substring(0, first.lastIndexOf('_')), BucketBlockLister.PAGE);
-      Map<String, Finding> found = new HashMap<>();
-      for (ObjectListPage.ListedObject item : page.objects()) {
-        found.put(item.key(), isOlder(item, old) ? Finding.STILL_OLD : Finding.UPLOADED_AGAIN);
-      }
-      String last = Objects.requireNonNullElse(page.next(), directory + Character.MAX_VALUE);
-      Map<String, ObjectRecord> covered = left.headMap(Collections.max(List.of(first, last)), true);
-      List<String> toDelete = new ArrayList<>();
-      covered.forEach(
-          (key, object) -> {
-            Verdict verdict = verdict(object, found.getOrDefault(key, Finding.GONE));
-            tally(object, verdict);
-            if (verdict.allowsDeletion()) {
-              toDelete.add(key);
-            }
-          });
-      covered.clear();
-      store.delete(toDelete);
-      deleted += toDelete.size();
-      toDelete.forEach(listener);
+  private void giveUp(List<ObjectRecord> leaked) throws IOException {
+    requireSameFileSystem();
+    if (reads.fileSystem().getRestoredMillis() != restoredMillis) {
+      throw new IOException("the file system was restored while gc ran: run it again");
     }
+    int from = 0;
+    for (int to = 1; to <= leaked.size(); to++) {
+      if (to == leaked.size()
+          || to - from == LeakedObjects.QUEUED_SLICES_MAX
+          || !fitInOneRow(leaked.get(to - 1), leaked.get(to))) {
+        queue(leaked.subList(from, to));
+        from = to;
+      }
+    }
+  }
+
+  /** A garbage row has one length for each slice, so only its last block can be short. */
+  private static boolean fitInOneRow(ObjectRecord first, ObjectRecord next) {
+    return first.slice() != next.slice() || first.length() == ChunkLayout.BLOCK_BYTES;
+  }
+
+  private void queue(List<ObjectRecord> leaked) throws IOException {
+    ReferencedObjectSet objects = new ReferencedObjectSet();
+    for (ObjectRecord object : leaked) {
+      objects.add(
+          Slice.newBuilder()
+              .setId(object.slice())
+              .setLength(object.block() * ChunkLayout.BLOCK_BYTES + object.length())
+              .setBlocks(1 << object.block())
+              .build());
+    }
+    reads.readPartition(
+        queueRequests++ % fileSystem.getPartitionGroupsCount(),
+        ReadRequest.newBuilder()
+            .setQueueLeakedObjects(
+                QueueLeakedObjects.newBuilder().addAllSlices(objects.toSlices())));
+    deleted += leaked.size();
+    report(leaked);
   }
 }

@@ -102,6 +102,12 @@ public final class UncachedMetadataReader extends UncachedInodeReader {
         .await();
   }
 
+  /** Sends a request to the group of a partition, and waits for its success. */
+  public void readPartition(int partition, ReadRequest.Builder request) throws IOException {
+    routingSource()
+        .retryAfterSplit(() -> send(fileSystem().getPartitionGroups(partition), request));
+  }
+
   private ReadReply send(int group, ReadRequest.Builder request) throws ErrorCodeException {
     return RpcFutures.await(reader.scheduler(), reader.read(group, request));
   }

@@ -47,8 +47,12 @@ final class CommitReconciler {
    * since, or because an older version wrote the block. The block is then searched for in its
    * chunk. Not finding it proves nothing, because it may since have been truncated, or overwritten
    * and compacted away.
+   *
+   * @param areGivenUp whether the commit was rejected because {@code curvefs gc} has given up an
+   *     object, so that no block that was sent can keep its id
    */
-  static CommitOutcome of(List<PendingBlock> blocks, ChunkReader source) throws ErrorCodeException {
+  static CommitOutcome of(List<PendingBlock> blocks, boolean areGivenUp, ChunkReader source)
+      throws ErrorCodeException {
     Map<Integer, List<Extent>> extentsByChunk = new HashMap<>();
     Map<Long, Long> marks = new HashMap<>();
     boolean unmarked = false;
@@ -69,7 +73,7 @@ final class CommitReconciler {
           ? block.position().sequence() <= marks.getOrDefault(block.position().writer(), 0L)
           : isReferredTo(block, extentsByChunk.getOrDefault(block.chunk(), List.of()))) {
         committed = i + 1;
-      } else if (!decidedByMarks && block.wasSent()) {
+      } else if ((areGivenUp || !decidedByMarks) && block.wasSent()) {
         doubtful.add(block.id().slice());
       }
     }

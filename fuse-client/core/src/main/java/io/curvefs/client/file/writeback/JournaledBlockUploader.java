@@ -81,6 +81,9 @@ final class JournaledBlockUploader
    */
   private volatile List<StagedBlock> unchecked = List.of();
 
+  /** Whether the commit in doubt named an object that {@code curvefs gc} has given up. */
+  private volatile boolean isGivenUp;
+
   /**
    * Creates the sink for one file.
    *
@@ -492,9 +495,12 @@ final class JournaledBlockUploader
       onFileDeleted();
       return;
     }
-    // CHANGED is not a failure: the blocks are already committed or overwritten, which the
-    // reconciliation will find.
-    if (refused.errorCode() != ErrorCode.CHANGED) {
+    if (refused.errorCode() == ErrorCode.ESTALE) {
+      log.info("inode {} is uploaded again from the journal: {}", inode, refused.getMessage());
+      isGivenUp = true;
+    } else if (refused.errorCode() != ErrorCode.CHANGED) {
+      // CHANGED is not a failure: the blocks are already committed or overwritten, which the
+      // reconciliation will find.
       uploads.failures().commitFailed(inode, refused);
       if (refused.errorCode() != ErrorCode.SESSION_EXPIRED) {
         journaled.failWaiters(refused);
@@ -517,7 +523,7 @@ final class JournaledBlockUploader
       marks().markIfIncomplete(unchecked);
       unchecked = List.of();
       CommitReconciler.CommitOutcome outcome =
-          CommitReconciler.of(blocks, this::readChunkAndAdoptMarks);
+          CommitReconciler.of(blocks, isGivenUp, this::readChunkAndAdoptMarks);
       boolean isLate = state.isLate();
       yieldToLaterChanges(blocks.subList(outcome.committed(), blocks.size()), isLate);
       // Always refresh: the file may be gone, and its length has changed if any block is committed.
@@ -526,6 +532,7 @@ final class JournaledBlockUploader
       for (PendingBlock block : outcome.inDoubt()) {
         replacements.put(block, block.renamed(store.sliceIds().next().value()));
       }
+      isGivenUp = false;
       requests.watch(inode, this);
       applyReconciliation(blocks.subList(0, outcome.committed()), replacements);
       if (isLate && blocks.stream().anyMatch(PendingBlock::isAppend)) {

@@ -186,6 +186,8 @@ final class SplitFollower {
           GET_SPACE,
           CHECK_SPACE,
           GET_DISCARDS,
+          FENCE_SLICES,
+          QUEUE_LEAKED_OBJECTS,
           LIST_TRASH,
           GET_QUOTAS,
           SCAN_CHUNKS,

@@ -69,6 +69,7 @@ class CommitReconcilerTest {
   private CommitReconciler.CommitOutcome outcome(PendingBlock... blocks) throws ErrorCodeException {
     return CommitReconciler.of(
         List.of(blocks),
+        false,
         chunk -> {
           asked.add(chunk);
           return ReadReply.newBuilder()

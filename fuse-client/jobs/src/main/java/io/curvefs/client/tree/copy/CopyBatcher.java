@@ -11,7 +11,6 @@ import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.id.SessionId;
 import io.curvefs.posix.Acl;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.FileType;
@@ -45,9 +44,6 @@ final class CopyBatcher {
 
   private static final int ENTRY_BYTES = 1024;
 
-  /** After this time, 'curvefs gc' may come to delete the objects of a session that has ended. */
-  private static final long ORPHAN_NANOS_MAX = TimeUnit.MINUTES.toNanos(30);
-
   /** Errors after which a batch has certainly not been applied. */
   private static final Set<ErrorCode> REJECTIONS =
       Set.of(ErrorCode.EEXIST, ErrorCode.EDQUOT, ErrorCode.ENOSPC, ErrorCode.ENOENT);
@@ -68,7 +64,6 @@ final class CopyBatcher {
 
   private static final class Batch {
     final CopyDirectory parent;
-    final SessionId session;
     final long begun = System.nanoTime();
     final Map<ByteString, PendingEntry> entries = new LinkedHashMap<>();
     final CompletableFuture<Void> ended = new CompletableFuture<>();
@@ -79,9 +74,8 @@ final class CopyBatcher {
     /** Whether a request that references the uploads may have been applied. */
     boolean mayBeApplied;
 
-    Batch(CopyDirectory parent, SessionId session) {
+    Batch(CopyDirectory parent) {
       this.parent = parent;
-      this.session = session;
     }
   }
 
@@ -114,7 +108,7 @@ final class CopyBatcher {
     }
     Batch batch = unsubmitted.get(parent);
     if (batch == null) {
-      batch = new Batch(parent, copy.meta.session());
+      batch = new Batch(parent);
       unsubmitted.put(parent, batch);
     }
     SliceUpload upload = null;
@@ -203,11 +197,6 @@ final class CopyBatcher {
     try {
       for (PendingEntry entry : batch.entries.values()) {
         awaitUpload(entry.upload());
-      }
-      if (System.nanoTime() - batch.begun > ORPHAN_NANOS_MAX
-          && !batch.session.equals(copy.meta.session())) {
-        throw new ErrorCodeException(
-            ErrorCode.EIO, "the mount lost its session while the copy was stalled");
       }
       for (int attempt = 1; !batch.entries.isEmpty() && !create(batch); attempt++) {
         if (attempt == ATTEMPTS_MAX) {
