@@ -11,6 +11,7 @@ import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.copy.CopyPermissions;
 import io.curvefs.client.tree.copy.CopyRules;
 import io.curvefs.client.tree.copy.CopyStreamWriter;
+import io.curvefs.client.tree.importing.ImportFilter;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CopyEntry;
 import io.curvefs.proto.FileType;
@@ -55,6 +56,7 @@ final class CopyChecker {
   private final CopySource source;
   private final Path destination;
   private final boolean comparesOwners;
+  private final boolean comparesContents;
   private final CopyAclPolicy acls;
   private final boolean supportsAcls;
   private final WorkerPool workers;
@@ -77,12 +79,14 @@ final class CopyChecker {
       CopySource source,
       Path destination,
       boolean comparesOwners,
+      boolean comparesContents,
       CopyAclPolicy acls,
       int threads) {
     this.source = source;
     this.destination = destination;
     this.directory = destination;
     this.comparesOwners = comparesOwners;
+    this.comparesContents = comparesContents;
     this.acls = acls;
     this.supportsAcls = new LocalXattrs(destination).supportsAcls();
     this.workers =
@@ -95,7 +99,7 @@ final class CopyChecker {
    *
    * @param progress receives the number of entries so far
    */
-  CheckResult run(LongConsumer progress) throws IOException {
+  void run(LongConsumer progress) throws IOException {
     try (workers) {
       for (CopyEntry entry = source.next(); entry != null; entry = source.next()) {
         acls.onEntry(entry);
@@ -103,8 +107,31 @@ final class CopyChecker {
         progress.accept(entries);
       }
       comparisons.finish();
-      return new CheckResult(entries, bytes, listed.size() + unlisted, listed);
     }
+  }
+
+  /** Adds the entries that only the destination has. Call it after {@link #run}. */
+  void addExtras(Path sourceDirectory, ImportFilter filter) throws IOException {
+    ExtraEntries.Visitor visitor =
+        new ExtraEntries.Visitor() {
+          @Override
+          public boolean found(Path path, ExtraEntries.Removal removal) {
+            failed(path, "only in the destination");
+            return true;
+          }
+
+          @Override
+          public void failed(Path path, String reason) {
+            if (!listed.containsKey(FileNameCodec.of(path))) {
+              collect(new Comparison(FileNameCodec.of(path), reason));
+            }
+          }
+        };
+    new ExtraEntries(sourceDirectory, destination, filter, visitor).walk();
+  }
+
+  CheckResult result() {
+    return new CheckResult(entries, bytes, listed.size() + unlisted, listed);
   }
 
   /** If an archive has several entries for a path, the last one counts. */
@@ -170,7 +197,7 @@ final class CopyChecker {
   private void startComparing(CopyEntry entry, String name, Path copy) throws IOException {
     Inode inode = entry.getInode();
     Path target = entry.hasHardLink() ? resolve(entry.getHardLink()) : null;
-    boolean hasData = CopyStreamWriter.hasData(entry);
+    boolean hasData = comparesContents && CopyStreamWriter.hasData(entry);
     bytes += hasData ? inode.getLength() : 0;
     if (hasData && inode.getLength() > buffer.length) {
       String difference = compare(entry, copy, null, null);

@@ -1,11 +1,14 @@
 package io.curvefs.cli.copy;
 
+import io.curvefs.cli.importing.FilterArguments;
+import io.curvefs.cli.snapshot.OmittedSnapshots;
 import io.curvefs.cli.support.JobOptions;
 import io.curvefs.cli.tree.JobReport;
 import io.curvefs.cli.tree.ProcessStatus;
 import io.curvefs.cli.tree.TreeDestination;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.tree.importing.ImportFilter;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.proto.CopyTree;
 import io.curvefs.proto.Inode;
@@ -16,11 +19,16 @@ import java.io.InputStream;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
+import picocli.CommandLine.Spec;
 
 /** Copies a directory or a tar archive into a mount, or compares it with an earlier copy. */
 @Command(
@@ -31,7 +39,8 @@ import picocli.CommandLine.Parameters;
       "Modes, ACLs, user attributes, times and links are preserved, and owners if you"
           + " have permission to set them."
           + " A file appears only when it is complete. Files that DST already has"
-          + " are not copied again, so the same command resumes an interrupted copy.",
+          + " are not copied again, so the same command resumes an interrupted copy."
+          + " If SRC is a directory, files that are newer in DST are skipped.",
       "Entries that would leave DST are skipped. The exit status is 1 if any entry was skipped."
     },
     footerHeading = "%nExamples:%n",
@@ -39,6 +48,7 @@ import picocli.CommandLine.Parameters;
       "  curvefs copy /data/imagenet /mnt/train/imagenet",
       "  curvefs copy imagenet.tar.gz /mnt/train/imagenet",
       "  cat shard-*.tar | curvefs copy - /mnt/train/imagenet",
+      "  curvefs copy --delete --exclude '*.tmp' /nfs/team /mnt/train/team",
       "  curvefs copy --check /data/imagenet /mnt/train/imagenet"
     })
 public final class CopyCommand implements Callable<Integer> {
@@ -60,19 +70,53 @@ public final class CopyCommand implements Callable<Integer> {
   @Option(
       names = "--check",
       description =
-          "Copy nothing; compare DST with SRC byte by byte, and exit with 1 if anything differs.")
+          "Copy nothing; compare DST with SRC byte by byte, and exit with 1 if anything differs"
+              + " or, if SRC is a directory, exists only in DST.")
   private boolean check;
 
   @Option(
       names = "--overwrite",
-      description = "Also replace files whose size and modification time match.")
+      description = "Also replace files whose size and modification time match, or that are newer.")
   private boolean overwrite;
+
+  @Option(
+      names = "--replace-newer",
+      description = "Also replace files that were modified later in DST than in SRC.")
+  private boolean replaceNewer;
+
+  @Option(
+      names = "--delete",
+      description =
+          "First remove the entries of DST that are not in the directory SRC, except filtered"
+              + " entries, snapshots and mount points. Refused if SRC is empty or cannot be listed"
+              + " completely.")
+  private boolean delete;
+
+  @Option(
+      names = "--dry-run",
+      description =
+          "Change nothing; list what the copy of a directory would add, update or remove.")
+  private boolean dryRun;
+
+  @Option(
+      names = "--include",
+      paramLabel = "PATTERN",
+      description =
+          "Copy only those paths of a directory that match a pattern as in .gitignore, such as"
+              + " '*.{jpg,png}' or 'train/'. May be repeated.")
+  private List<String> include = new ArrayList<>();
+
+  @Option(
+      names = "--exclude",
+      paramLabel = "PATTERN",
+      description = "Leave out paths that match, as in 'curvefs import'. May be repeated.")
+  private List<String> exclude = new ArrayList<>();
 
   @Option(
       names = "--trust-times",
       description =
           "Keep files whose size and modification time match without comparing their bytes."
-              + " This resumes the copy of the same archive faster.")
+              + " This resumes the copy of the same archive faster. With --check, compare no contents.")
   private boolean trustTimes;
 
   @Option(
@@ -95,15 +139,51 @@ public final class CopyCommand implements Callable<Integer> {
   @Option(names = "--json", description = "Print the result as JSON.")
   private boolean json;
 
+  @Spec private CommandSpec spec;
+
   @Override
   public Integer call() throws IOException {
     JobOptions.requireThreads(threads);
-    if (check && overwrite) {
-      throw new IllegalArgumentException("--check copies nothing: omit --overwrite or --check");
+    List<String> options =
+        spec.commandLine().getParseResult().matchedOptions().stream()
+            .map(OptionSpec::longestName)
+            .toList();
+    if (check) {
+      refuse(
+          options,
+          List.of("--overwrite", "--replace-newer", "--delete", "--dry-run"),
+          "--check copies nothing: omit %s or --check");
     }
+    ImportFilter filter = new ImportFilter(FilterArguments.translate(include, exclude, options));
     Path target = TreeDestination.resolve(destination).path();
-    try (CopyReport report = new CopyReport(json)) {
-      return check ? check(target, report) : copy(target, report);
+    Path root = sourceDirectory(target);
+    if (root == null && (isStandardInput() || Files.exists(source))) {
+      refuse(
+          options,
+          List.of("--delete", "--dry-run", "--include", "--exclude"),
+          "%s needs a directory as the source: unpack the archive first");
+    }
+    int status;
+    try (CopyReport report = new CopyReport(json, dryRun)) {
+      if (check) {
+        status = check(root, filter, target, report);
+      } else if (root == null) {
+        status = copy(openArchive(), target, report);
+      } else {
+        status = copyDirectory(root, filter, target, report);
+      }
+    }
+    if (root != null) {
+      OmittedSnapshots.print(root);
+    }
+    return status;
+  }
+
+  private static void refuse(List<String> given, List<String> refused, String message) {
+    for (String option : refused) {
+      if (given.contains(option)) {
+        throw new IllegalArgumentException(message.formatted(option));
+      }
     }
   }
 
@@ -111,21 +191,42 @@ public final class CopyCommand implements Callable<Integer> {
     return source.toString().equals("-");
   }
 
-  /**
-   * Opens the source.
-   *
-   * @param earlier a copy whose identical files need not be read
-   */
-  private CopySource openSource(Path target, @Nullable Path earlier) throws IOException {
-    if (!isStandardInput() && Files.isDirectory(source)) {
-      Path root = source.toRealPath();
-      if (target.startsWith(root)) {
-        throw new IOException(
-            "%s is inside %s: choose a destination outside the source"
-                .formatted(FileNameCodec.of(destination), FileNameCodec.of(source)));
-      }
-      return new DirectorySource(root, earlier, threads);
+  /** Returns the real path of the source, or null if it is no directory. */
+  private @Nullable Path sourceDirectory(Path target) throws IOException {
+    if (isStandardInput() || !Files.isDirectory(source)) {
+      return null;
     }
+    Path root = source.toRealPath();
+    if (target.startsWith(root)) {
+      throw new IOException(
+          "%s is inside %s: choose a destination outside the source"
+              .formatted(FileNameCodec.of(destination), FileNameCodec.of(source)));
+    }
+    return root;
+  }
+
+  private int copyDirectory(Path root, ImportFilter filter, Path target, CopyReport report)
+      throws IOException {
+    Path earlier = Files.exists(target) ? target : null;
+    if (delete && earlier != null) {
+      new ExtraEntryRemover(root, filter, report, dryRun).run(target);
+    }
+    ReplacementRule rule =
+        overwrite
+            ? ReplacementRule.ALL
+            : replaceNewer ? ReplacementRule.DIFFERENT : ReplacementRule.OUTDATED;
+    if (!dryRun) {
+      CopyEntryScanner scanner = new CopyEntryScanner(root, earlier, filter);
+      return copy(new DirectorySource(scanner, rule, true, threads), target, report);
+    }
+    try (CopyEntryScanner scanner = new CopyEntryScanner(root, earlier, filter)) {
+      new CopyPreview(rule, delete, report).run(scanner);
+    }
+    report.copied(true);
+    return report.hasSkipped() ? 1 : 0;
+  }
+
+  private CopySource openArchive() throws IOException {
     InputStream archive = isStandardInput() ? System.in : Files.newInputStream(source);
     try {
       return new TarSource(archive);
@@ -145,9 +246,8 @@ public final class CopyCommand implements Callable<Integer> {
             failure);
   }
 
-  private int copy(Path target, CopyReport report) throws IOException {
+  private int copy(CopySource entries, Path target, CopyReport report) throws IOException {
     boolean isNew = !Files.exists(target);
-    CopySource entries = openSource(target, isNew || overwrite ? null : target);
     CopyTree.Builder request =
         CopyTree.newBuilder()
             .setOverwrite(overwrite)
@@ -198,7 +298,9 @@ public final class CopyCommand implements Callable<Integer> {
     }
   }
 
-  private int check(Path target, CopyReport report) throws IOException {
+  /** The root is null for an archive. */
+  private int check(@Nullable Path root, ImportFilter filter, Path target, CopyReport report)
+      throws IOException {
     if (!Files.exists(target)) {
       throw new IOException(
           FileNameCodec.of(destination)
@@ -207,14 +309,25 @@ public final class CopyCommand implements Callable<Integer> {
     CopyAclPolicy acls =
         new CopyAclPolicy(new LocalXattrs(target).withAcls(LocalInodes.read(target)), exactAcls);
     boolean comparesOwners = ProcessStatus.mayChangeOwners();
-    try (CopySource entries = openSource(target, null)) {
-      CopyChecker.CheckResult result;
+    try (CopySource entries =
+        root == null
+            ? openArchive()
+            : new DirectorySource(
+                new CopyEntryScanner(root, null, filter),
+                ReplacementRule.ALL,
+                !trustTimes,
+                threads)) {
+      CopyChecker checker =
+          new CopyChecker(entries, target, comparesOwners, !trustTimes, acls, threads);
       try {
-        result =
-            new CopyChecker(entries, target, comparesOwners, acls, threads).run(report::checking);
+        checker.run(report::checking);
       } catch (IOException e) {
         throw ofSource(e);
       }
+      if (root != null) {
+        checker.addExtras(root, filter);
+      }
+      CopyChecker.CheckResult result = checker.result();
       report.warnIfInherited(acls);
       if (!new LocalXattrs(target).supportsAcls()) {
         report.warn("warning: ACLs were not compared: they need a mount without the option noacl");

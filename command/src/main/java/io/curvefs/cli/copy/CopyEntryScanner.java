@@ -7,19 +7,24 @@ import io.curvefs.cli.local.FileStatus.InodeKey;
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.client.text.CheckpointNames;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.tree.importing.ImportFilter;
 import io.curvefs.proto.CopyEntry;
+import io.curvefs.proto.Inode;
 import java.io.Closeable;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
+import java.util.ArrayDeque;
+import java.util.Deque;
 import java.util.HashMap;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Turns a local tree into the entries of a copy, each directory before its entries, and recognizes
- * hard links. Not thread-safe.
+ * hard links. A directory that the filter does not accept appears only if an entry below it does.
+ * Not thread-safe.
  */
 final class CopyEntryScanner implements Closeable {
   /** Limits the files with further links still to come; about 200 MiB. */
@@ -30,13 +35,27 @@ final class CopyEntryScanner implements Closeable {
    *
    * @param copy where an earlier copy may be; null if there is certainly none
    */
-  record Found(CopyEntry entry, Path path, @Nullable Path copy) {}
+  record Found(CopyEntry entry, Path path, @Nullable Path copy) {
+    /** Reads what the destination has under this name; null if nothing can be found there. */
+    @Nullable Inode existing() {
+      try {
+        return copy == null ? null : LocalInodes.read(copy);
+      } catch (IOException e) {
+        return null;
+      }
+    }
+  }
 
   private record FirstLink(ByteString path, int linksLeft) {}
 
   private final DirectoryWalker<Found> walker = new DirectoryWalker<>();
   private final Map<InodeKey, FirstLink> linked = new HashMap<>();
-  private @Nullable Found queued;
+  private final ImportFilter filter;
+  private final Deque<Found> queued = new ArrayDeque<>();
+
+  /** The entered directories that still wait for an accepted entry, outermost first. */
+  private final Deque<Found> withheld = new ArrayDeque<>();
+
   private boolean hasWarned;
 
   /**
@@ -44,26 +63,37 @@ final class CopyEntryScanner implements Closeable {
    *
    * @param copy the root of an earlier copy, if any
    */
-  CopyEntryScanner(Path root, @Nullable Path copy) throws IOException {
-    queued = new Found(CopyEntry.newBuilder().setInode(LocalInodes.read(root)).build(), root, copy);
-    walker.enter(root, queued);
+  CopyEntryScanner(Path root, @Nullable Path copy, ImportFilter filter) throws IOException {
+    this.filter = filter;
+    Found top =
+        new Found(CopyEntry.newBuilder().setInode(LocalInodes.read(root)).build(), root, copy);
+    queued.add(top);
+    walker.enter(root, top);
   }
 
   @Nullable Found next() throws IOException {
-    if (queued != null) {
-      Found root = queued;
-      queued = null;
-      return root;
-    }
-    for (DirectoryWalker.Step<Found> step = walker.next(); step != null; step = walker.next()) {
+    while (queued.isEmpty()) {
+      DirectoryWalker.Step<Found> step = walker.next();
+      if (step == null) {
+        break;
+      }
       if (step instanceof DirectoryWalker.Entry<Found> entry && !isDiscarded(entry.path())) {
-        return visit(entry.parent(), entry.path());
-      }
-      if (step instanceof DirectoryWalker.End<Found> end && end.failure() != null) {
-        return failed(end.directory().entry().toBuilder(), end.directory().path(), end.failure());
+        visit(entry.parent(), entry.path());
+      } else if (step instanceof DirectoryWalker.End<Found> end) {
+        withheld.pollLast(); // if any directory is withheld, the innermost one is
+        if (end.failure() != null) {
+          queued.add(
+              failed(end.directory().entry().toBuilder(), end.directory().path(), end.failure()));
+        }
       }
     }
-    return null;
+    return queued.poll();
+  }
+
+  private void accept(Found found) {
+    queued.addAll(withheld);
+    withheld.clear();
+    queued.add(found);
   }
 
   /** Whether a file's lost data was given up, which a mount shows only by its name and an error. */
@@ -79,28 +109,39 @@ final class CopyEntryScanner implements Closeable {
     }
   }
 
-  private Found visit(Found parent, Path path) {
+  private void visit(Found parent, Path path) {
     Path name = path.getFileName();
     ByteString prefix = parent.entry().getPath();
     String relative = (prefix.isEmpty() ? "" : "/") + FileNameCodec.of(name);
     CopyEntry.Builder entry =
         CopyEntry.newBuilder().setPath(prefix.concat(FileNameCodec.byteString(relative)));
     Path copy = parent.copy() == null ? null : parent.copy().resolve(name);
+    String text = FileNameCodec.of(entry.getPath());
     try {
       FileStatus status = FileStatus.of(path);
+      if (status.isDirectory() ? filter.excludesAllBelow(text + "/") : !filter.accepts(text)) {
+        return;
+      }
       entry.setInode(LocalInodes.of(path, status));
       if (!status.isDirectory()) {
         if (status.links() > 1) {
           trackLink(status, entry);
         }
-        return new Found(entry.build(), path, copy);
+        accept(new Found(entry.build(), path, copy));
+        return;
       }
+      Found directory = new Found(entry.build(), path, copy);
       boolean hasCopy = copy != null && Files.isDirectory(copy, LinkOption.NOFOLLOW_LINKS);
-      Found directory = new Found(entry.build(), path, hasCopy ? copy : null);
-      walker.enter(path, directory);
-      return directory;
+      walker.enter(path, hasCopy ? directory : new Found(directory.entry(), path, null));
+      if (filter.accepts(text + "/")) {
+        accept(directory);
+      } else {
+        withheld.add(directory);
+      }
     } catch (IOException e) {
-      return failed(entry, path, e);
+      if (filter.accepts(text) || !filter.excludesAllBelow(text + "/")) {
+        queued.add(failed(entry, path, e));
+      }
     }
   }
 

@@ -6,24 +6,84 @@ import io.curvefs.cli.tree.JobReport;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.copy.CopyJob;
 import io.curvefs.client.tree.copy.CopyPermissions;
+import io.curvefs.client.tree.copy.CopyStreamWriter;
+import io.curvefs.proto.CopyEntry;
+import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeStatus;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 
 /** Prints the progress and the result of a copy or a check. Not thread-safe. */
 final class CopyReport extends JobReport {
   private static final int SEARCH_BY_OTHER_USERS = 011;
+  private static final String REMOVED = "removed";
 
   private final boolean json;
+  private final boolean isDryRun;
   private final List<JsonObject> problems = new ArrayList<>();
 
-  CopyReport(boolean json) {
+  private final List<JsonObject> changes = new ArrayList<>();
+
+  /** What the command itself has done or, in a dry run, found. Added to the counts of the job. */
+  private final Map<String, Long> ownCounts = new HashMap<>();
+
+  CopyReport(boolean json, boolean isDryRun) {
     this.json = json;
+    this.isDryRun = isDryRun;
+  }
+
+  @Override
+  protected long count(String name) {
+    return super.count(name) + ownCounts.getOrDefault(name, 0L);
+  }
+
+  private void add(String name, long count) {
+    ownCounts.merge(name, count, Long::sum);
+  }
+
+  void skipped(String path, String reason) {
+    add(TreeJobContext.SKIPPED, 1);
+    problem("skipped", path, reason);
+  }
+
+  void removed(String path) {
+    add(REMOVED, 1);
+    if (isDryRun) {
+      preview("remove", path);
+    } else {
+      progress.show("removed " + count(REMOVED) + " entries");
+    }
+  }
+
+  void wouldCopy(String action, String path, CopyEntry entry) {
+    if (CopyStreamWriter.hasData(entry)) {
+      add(CopyJob.FILES, 1);
+      add(CopyJob.BYTES, entry.getInode().getLength());
+    } else {
+      boolean isDirectory = entry.getInode().getType() == FileType.DIRECTORY;
+      add(isDirectory ? CopyJob.DIRECTORIES : CopyJob.OTHERS, 1);
+    }
+    preview(action, path);
+  }
+
+  void wouldKeep() {
+    add(CopyJob.UNCHANGED, 1);
+  }
+
+  private void preview(String action, String path) {
+    if (!json) {
+      System.out.println("would " + action + " " + TerminalEscaper.escape(path));
+    } else if (changes.size() < CopyChecker.LISTED_MAX) {
+      changes.add(new JsonObject().with("path", path).with("action", action));
+    }
   }
 
   @Override
@@ -125,20 +185,25 @@ final class CopyReport extends JobReport {
               .with("directories", count(CopyJob.DIRECTORIES))
               .with("links_and_special_files", count(CopyJob.OTHERS))
               .with("entries_unchanged", count(CopyJob.UNCHANGED))
+              .with("entries_removed", count(REMOVED))
               .with("entries_skipped", count(TreeJobContext.SKIPPED))
               .with("owners_not_preserved", count(CopyJob.OWNERS_LOST))
               .with("seconds", seconds())
+              .with("dry_run", isDryRun)
+              .withIf(isDryRun, "changes", changes)
               .with("skipped", problems));
       return;
     }
     System.out.printf(
-        "copied %d files (%s), %d directories and %d links or special files in %.1f s%s%s%n",
+        "%s %d files (%s), %d directories and %d links or special files%s%s%s%s%n",
+        isDryRun ? "dry run: would copy" : "copied",
         count(CopyJob.FILES),
         ByteSize.text(count(CopyJob.BYTES)),
         count(CopyJob.DIRECTORIES),
         count(CopyJob.OTHERS),
-        seconds(),
+        isDryRun ? "" : " in %.1f s".formatted(seconds()),
         count(CopyJob.UNCHANGED) == 0 ? "" : "; " + count(CopyJob.UNCHANGED) + " unchanged",
+        count(REMOVED) == 0 ? "" : "; " + count(REMOVED) + (isDryRun ? " to remove" : " removed"),
         hasSkipped() ? "; " + count(TreeJobContext.SKIPPED) + " skipped" : "");
   }
 
@@ -166,6 +231,7 @@ final class CopyReport extends JobReport {
         seconds(),
         result.differences() == 0
             ? "no differences"
-            : result.differences() + " differ; copy again, with --overwrite if contents differ");
+            : result.differences()
+                + " differ; copy again, with --overwrite if contents differ, and --delete for extra entries");
   }
 }

@@ -33,18 +33,23 @@ final class DirectorySource implements CopySource {
   private record Prepared(CopyEntry entry, Path path, byte @Nullable [] data) {}
 
   private final CopyEntryScanner scanner;
+  private final ReplacementRule rule;
+  private final boolean readsData;
   private final WorkerPool readers;
   private final Deque<CompletableFuture<Prepared>> ahead = new ArrayDeque<>();
   private byte @Nullable [] smallFile;
   private @Nullable LocalFileReader largeFile;
 
   /**
-   * Opens a directory.
+   * Takes ownership of a scanner. Does not read the files that an earlier copy already has, and
+   * reports those as problems that the rule keeps although they differ.
    *
-   * @param copy an earlier copy: the files that it already has are not read
+   * @param readsData false to report every file as unchanged, and to open none
    */
-  DirectorySource(Path root, @Nullable Path copy, int threads) throws IOException {
-    this.scanner = new CopyEntryScanner(root, copy);
+  DirectorySource(CopyEntryScanner scanner, ReplacementRule rule, boolean readsData, int threads) {
+    this.scanner = scanner;
+    this.rule = rule;
+    this.readsData = readsData;
     this.readers =
         new WorkerPool(
             Scheduler.SYSTEM,
@@ -79,9 +84,15 @@ final class DirectorySource implements CopySource {
     }
   }
 
-  private static Prepared prepare(CopyEntryScanner.Found found) {
+  private Prepared prepare(CopyEntryScanner.Found found) {
     CopyEntry entry = new LocalXattrs(found.path()).addTo(found.entry());
-    if (CopyStreamWriter.hasData(entry) && isUnchanged(entry, found.copy())) {
+    Inode existing = rule == ReplacementRule.ALL ? null : found.existing();
+    if (existing != null && rule.keepsAsNewer(entry.getInode(), existing)) {
+      return new Prepared(
+          entry.toBuilder().setProblem(ReplacementRule.NEWER).build(), found.path(), null);
+    }
+    if (CopyStreamWriter.hasData(entry)
+        && (!readsData || (existing != null && isUnchanged(entry, existing, found.copy())))) {
       entry = entry.toBuilder().setUnchanged(true).build();
     }
     if (!CopyStreamWriter.hasData(entry) || entry.getInode().getLength() > SMALL_FILE_BYTES) {
@@ -98,13 +109,13 @@ final class DirectorySource implements CopySource {
     }
   }
 
-  private static boolean isUnchanged(CopyEntry entry, @Nullable Path copy) {
+  static boolean isUnchanged(CopyEntry entry, Inode found, @Nullable Path copy) {
     Inode source = entry.getInode();
     if (copy == null || source.getMtime().getSeconds() < REAL_MTIME_SECONDS_MIN) {
       return false;
     }
     try {
-      Inode existing = LocalInodes.read(copy);
+      Inode existing = found;
       if (existing.getNlink() > 1) {
         if (CopyPermissions.hasAcls(source) || entry.getXattrsCount() > 0) {
           return false; // only the mount knows whether it must replace the file

@@ -5,6 +5,7 @@ import io.curvefs.admin.support.InterruptibleRunner;
 import io.curvefs.cli.fs.BucketAddressingOption;
 import io.curvefs.cli.fs.BucketCredentialOptions;
 import io.curvefs.cli.fs.BucketRequestOptions;
+import io.curvefs.cli.snapshot.OmittedSnapshots;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
@@ -133,6 +134,7 @@ public final class ExportCommand implements Callable<Integer> {
             location, target.prefix(), options, PartBufferPool.defaultBudgetBytes(), report)) {
       runUntilInterrupted(exporter, root, report);
     }
+    OmittedSnapshots.print(root);
     return report.hasSkipped() ? 1 : 0;
   }
 

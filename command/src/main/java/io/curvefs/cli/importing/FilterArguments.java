@@ -1,6 +1,8 @@
 package io.curvefs.cli.importing;
 
 import io.curvefs.proto.ImportTree;
+import java.util.ArrayList;
+import java.util.Iterator;
 import java.util.List;
 import java.util.regex.Matcher;
 
@@ -8,10 +10,30 @@ import java.util.regex.Matcher;
  * Translates {@code --include} and {@code --exclude} into plain gitignore patterns. A mount of any
  * version reads those alike, so {@code --delete} never removes a file that the command left out.
  */
-final class FilterArguments {
+public final class FilterArguments {
   record Rule(boolean includes, String pattern) {}
 
   private FilterArguments() {}
+
+  /**
+   * Translates the values of both options.
+   *
+   * @param options the names of all options, in the order of the command line
+   */
+  public static ImportTree translate(
+      List<String> include, List<String> exclude, List<String> options) {
+    Iterator<String> included = include.iterator();
+    Iterator<String> excluded = exclude.iterator();
+    List<Rule> rules = new ArrayList<>();
+    for (String option : options) {
+      if (option.equals("--include")) {
+        rules.add(new Rule(true, included.next()));
+      } else if (option.equals("--exclude")) {
+        rules.add(new Rule(false, excluded.next()));
+      }
+    }
+    return translate(rules);
+  }
 
   /** Returns a request with only the filter set. The rules are in the order of the command line. */
   static ImportTree translate(List<Rule> rules) {

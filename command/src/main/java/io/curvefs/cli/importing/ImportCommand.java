@@ -36,7 +36,6 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -164,7 +163,7 @@ public final class ImportCommand extends MetaServerRequestCommand {
   public Integer call() throws IOException {
     JobOptions.requireThreads(threads);
     S3Prefix from = S3Prefix.parse(url);
-    ImportTree patterns = FilterArguments.translate(filterRules());
+    ImportTree patterns = FilterArguments.translate(include, exclude, optionsInOrder());
     ImportFilter filter = new ImportFilter(patterns);
     if (delete && patterns.getSerializedSize() > PATTERN_BYTES_MAX) {
       throw new IllegalArgumentException(
@@ -285,18 +284,10 @@ public final class ImportCommand extends MetaServerRequestCommand {
     }
   }
 
-  private List<FilterArguments.Rule> filterRules() {
-    Iterator<String> included = include.iterator();
-    Iterator<String> excluded = exclude.iterator();
-    List<FilterArguments.Rule> rules = new ArrayList<>();
-    for (OptionSpec option : spec.commandLine().getParseResult().matchedOptions()) {
-      if (option.longestName().equals("--include")) {
-        rules.add(new FilterArguments.Rule(true, included.next()));
-      } else if (option.longestName().equals("--exclude")) {
-        rules.add(new FilterArguments.Rule(false, excluded.next()));
-      }
-    }
-    return rules;
+  private List<String> optionsInOrder() {
+    return spec.commandLine().getParseResult().matchedOptions().stream()
+        .map(OptionSpec::longestName)
+        .toList();
   }
 
   private ImportTree.Builder request(S3Prefix from, TreeDestination target, ImportTree patterns)

@@ -160,7 +160,7 @@ class PermissionMatrixTest {
         trash restore {}/tree = 1
         clone {}/tree {}/clone = 1
         import {objects} {}/tree --delete = 1
-        copy {}/own {}/tree = 1
+        copy --delete --replace-newer {}/own {}/tree = 1
         snapshot restore {}/tree base --in-place = 1
         remove {}/tree = 1
         """;

@@ -168,13 +168,105 @@ class CopyTest {
             "the hard link differs",
             "link: the target differs",
             "flipped: the content differs at byte 0",
-            "large: the content differs at byte 2000000");
-    copy(source, copy).ok();
+            "large: the content differs at byte 2000000",
+            "extra: only in the destination");
+    assertThat(copy("--check", "--trust-times", source, copy).err())
+        .contains("short: the size", "extra: only")
+        .doesNotContain("content");
+    assertThat(copy(source, copy).err()).contains("short: the destination's is newer");
+    assertThat(copy.resolve("short")).hasContent("sh");
+    copy("--replace-newer", source, copy).ok();
     assertThat(json(copy("--check", "--json", source, copy)).get("entries_different").asInt())
-        .isEqualTo(2);
+        .isEqualTo(3);
     copy("--overwrite", source, copy).ok();
-    copy("--check", source, copy).ok();
+    copy("--check", "--exclude=extra", source, copy).ok();
     assertThat(Shell.bash(copy, "cat extra")).isEqualTo("mine\n");
+  }
+
+  @Test
+  void a_pass_with_delete_gives_the_tree_of_the_source_as_its_dry_run_says() {
+    Shell.bash(
+        local,
+        """
+        mkdir -p src/{run/100,was-directory,was-real} outside; cd src; echo 1 > ../outside/f
+        touch -d 2020-01-01 kept grows run/100/model was-{file,directory/f,real/g} run/$'odd\\xff'
+        ln -s "$PWD/../outside" link
+        """);
+    Path source = local.resolve("src");
+    Path copy = mount.path("mirror");
+    assertThat(copy("--dry-run", "--delete", source, copy).ok().out()).contains("would add kept");
+    assertThat(copy).doesNotExist();
+    copy("--delete", source, copy).ok();
+    String before = describe(copy);
+    Shell.bash(
+        source,
+        """
+        rm -r run/* was-* link; mkdir was-file; ln -s ../outside was-real
+        echo 2 | tee grows run/200 was-{file/f,directory}
+        """);
+
+    assertThat(copy("--dry-run", "--delete", source, copy).ok().out())
+        .contains("would remove run/100/model", "would update grows", "would add was-directory")
+        .contains("would copy 4 files", "1 unchanged; 9 to remove");
+    assertThat(describe(copy)).isEqualTo(before);
+
+    assertThat(copy("--delete", source, copy).ok().out())
+        .contains("copied 4 files", "1 unchanged; 9 removed");
+    assertThat(describe(copy)).isEqualTo(describe(source));
+    assertThat(local.resolve("outside/f")).exists();
+    copy("--check", source, copy).ok();
+  }
+
+  @Test
+  void filtered_entries_and_snapshots_are_neither_copied_nor_removed() {
+    Shell.bash(local, "mkdir -p a/b text cache; touch a/b/{1.jpg,1.txt} text/2.txt cache/3.jpg");
+    Path copy = mount.path("filtered");
+    String[] filter = {"--include=*.jpg", "--exclude=cache/"};
+    copy(filter[0], filter[1], local, copy).ok();
+    assertThat(Shell.bash(copy, "find . | sort").lines())
+        .containsExactly(".", "./a", "./a/b", "./a/b/1.jpg");
+
+    Shell.bash(copy, "mkdir -p cache old/set; touch cache/4.jpg old/{5.jpg,5.txt} old/set/6.jpg");
+    InProcessCommand.curvefs("snapshot", "create", copy.resolve("old/set"), "v1").ok();
+    copy("--delete", filter[0], filter[1], local, copy).ok();
+    assertThat(Shell.bash(copy, "find . -type f | sort").lines())
+        .containsExactly("./a/b/1.jpg", "./cache/4.jpg", "./old/5.txt");
+    copy("--check", filter[0], filter[1], local, copy).ok();
+
+    assertThat(copy("--delete", local, copy).err()).contains("old: not removed: it has snapshots");
+    assertThat(copy.resolve("old/set.snapshots/v1/6.jpg")).exists();
+    assertThat(copy(copy, mount.path("without-snapshots")).ok().err())
+        .contains("left out the snapshot " + copy.resolve("old/set.snapshots/v1"));
+    assertThat(copy(copy.resolve("old/set.snapshots"), mount.path("snapshots")).ok().err())
+        .isEmpty();
+  }
+
+  @Test
+  void delete_refuses_a_source_that_is_empty_unreadable_or_in_the_destination() {
+    Shell.bash(local, "mkdir -p empty src/closed; chown 5 src/closed; chmod 700 src/closed");
+    Shell.bash(local, "tar cf a.tar empty");
+    Path copy = mount.path("guarded");
+    Shell.bash(mount.root(), "mkdir -p guarded/inner; touch guarded/extra guarded/inner/f");
+
+    assertThat(copy("--delete", local.resolve("empty"), copy).oneLineError()).contains("is empty");
+    assertThat(copy("--delete", copy.resolve("inner"), copy).oneLineError())
+        .contains("inside the destination");
+    assertThat(copy("--delete", local.resolve("a.tar"), copy).oneLineError())
+        .contains("needs a directory");
+    assertThat(
+            Shell.run(
+                    "setpriv",
+                    "--bounding-set=-all",
+                    "--inh-caps=-all",
+                    Checkout.CURVEFS,
+                    "copy",
+                    "--delete",
+                    local.resolve("src"),
+                    copy)
+                .oneLineError())
+        .contains("cannot be read completely (closed: permission denied)");
+    assertThat(Shell.bash(copy, "find . -type f | sort").lines())
+        .containsExactly("./extra", "./inner/f");
   }
 
   @Test
@@ -324,6 +416,7 @@ class CopyTest {
             "--inh-caps=-all",
             Checkout.CURVEFS,
             "copy",
+            "--replace-newer",
             local.resolve("src"),
             mount.path("rights"));
 

@@ -334,4 +334,17 @@ class ExportTest {
         .contains("--threads");
     assertThat(s3.writeRequests()).isEmpty();
   }
+
+  @Test
+  void an_export_names_the_snapshots_that_it_leaves_out() {
+    Shell.bash(mount.root(), "mkdir -p team/set; echo published > team/set/f");
+    assertThat(export(mount.path("team"), "s3://models/team/").ok().err())
+        .doesNotContain("snapshot");
+    InProcessCommand.curvefs("snapshot", "create", mount.path("team/set"), "paper").ok();
+    Path snapshot = mount.path("team/set.snapshots/paper");
+
+    assertThat(export(mount.path("team"), "s3://models/team/").ok().err())
+        .contains("left out the snapshot " + snapshot);
+    assertThat(export(snapshot, "s3://models/paper/").ok().err()).doesNotContain("left out");
+  }
 }

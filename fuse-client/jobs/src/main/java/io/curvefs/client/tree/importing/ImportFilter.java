@@ -6,9 +6,9 @@ import java.util.List;
 import java.util.function.IntPredicate;
 
 /**
- * The {@code --include} and {@code --exclude} patterns of an import, which follow the rules of
- * gitignore(5). Matching never backtracks, because a shared mount runs its users' patterns.
- * Thread-safe.
+ * The {@code --include} and {@code --exclude} patterns of an import or a copy, which follow the
+ * rules of gitignore(5). Matching never backtracks, because a shared mount runs its users'
+ * patterns. Thread-safe.
  */
 public final class ImportFilter {
   private final List<Glob> include;
@@ -34,6 +34,12 @@ public final class ImportFilter {
       return include.isEmpty() && excluded < 0;
     }
     return excluded < (included < overriddenExcludes.size() ? overriddenExcludes.get(included) : 0);
+  }
+
+  /** Whether no path in a directory is accepted, nor the directory, whose path ends in a slash. */
+  public boolean excludesAllBelow(String directory) {
+    int excluded = lastMatch(exclude, directory);
+    return excluded >= 0 && overriddenExcludes.stream().allMatch(count -> count <= excluded);
   }
 
   /** Returns the index of the last pattern that matches, or -1. */
