@@ -2,7 +2,6 @@ package io.curvefs.e2e.consistency;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.e2e.fixture.OnBuckets;
 import io.curvefs.e2e.fixture.Python;
 import java.util.List;
 import java.util.UUID;
@@ -59,7 +58,6 @@ abstract class SharedMappings {
   }
 
   @Test
-  @OnBuckets("volumes store whole blocks")
   void two_hosts_sync_neighbouring_ranges_of_a_new_file_at_once_and_see_each_other() {
     mapNewFile();
     int row = 1000;

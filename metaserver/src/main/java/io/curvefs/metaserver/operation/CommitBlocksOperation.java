@@ -54,7 +54,7 @@ final class CommitBlocksOperation {
       requireMovable(commit, id, context);
     }
     return MutationPlan.of(
-        id, Effect.newBuilder().setCommitBlocks(commit.toBuilder().clearWritten()));
+        id, Effect.newBuilder().setCommitBlocks(commit.toBuilder().clearWritten().clearWidened()));
   }
 
   private static void requireMovable(

@@ -382,7 +382,7 @@ record MutationService(
               reply(outcome, leaseInfo)
                   .setNotice(
                       ChangeNoticeService.afterChange(leadership, request, plannedOn, outcome))
-                  .setSharedBlocks(leadership.intents().onApplied(request, outcome))
+                  .mergeFrom(leadership.intents().onApplied(request, outcome))
                   .setLowSpace(isScarce(leadership, outcome))
                   .setForegroundLoad(request.hasRemoveEntries() && group.foreground().isPresent())
                   .build());
@@ -424,7 +424,7 @@ record MutationService(
                 if (answered != null && answered.getKind() == Outcome.Kind.REPEATED) {
                   return CompletableFuture.completedFuture(
                       replayedReply(answered).toBuilder()
-                          .setSharedBlocks(leadership.intents().onApplied(request, answered))
+                          .mergeFrom(leadership.intents().onApplied(request, answered))
                           .build());
                 }
                 leadership.sentRefusals().record(request, refusal);

@@ -53,7 +53,10 @@ public final class NoticeBuilder {
     // The writer of a pending mark may have widened its ranges itself, and a reader may have got a
     // journal's data from the shared cache before its commit.
     boolean isJournaled = request.hasMarkPending() || request.getCommit().getStagedCount() > 0;
-    return notice.setWidened(overwritten.isWidened() || isJournaled).build();
+    return notice
+        .setWidened(
+            overwritten.isWidened() || isJournaled || request.getCommitBlocks().getWidened())
+        .build();
   }
 
   /**

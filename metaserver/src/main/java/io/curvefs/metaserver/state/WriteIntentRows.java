@@ -59,13 +59,12 @@ public final class WriteIntentRows {
     return blocks;
   }
 
-  /** Returns the blocks for which one writer has an intent. */
-  public static BlockRangeMap<Boolean> blocksOf(RowView view, int fileSystem, long writer) {
-    BlockRangeMap<Boolean> blocks = new BlockRangeMap<>();
+  public static List<WriteIntent> intentsOf(RowView view, int fileSystem, long writer) {
+    List<WriteIntent> intents = new ArrayList<>();
     view.forEachRow(
         RowKeys.writeIntents(fileSystem, writer),
-        row -> addBlocks(row.parse(WriteIntent.parser()), blocks));
-    return blocks;
+        row -> intents.add(row.parse(WriteIntent.parser())));
+    return intents;
   }
 
   public static Map<Long, BlockRangeMap<Boolean>> blocksByWriter(RowView view, int fileSystem) {
@@ -80,7 +79,7 @@ public final class WriteIntentRows {
     return writers;
   }
 
-  private static void addBlocks(WriteIntent intent, BlockRangeMap<Boolean> into) {
+  public static void addBlocks(WriteIntent intent, BlockRangeMap<Boolean> into) {
     BlockRangeProtoConverter.of(intent.getRangesList()).forEach(range -> into.put(range, true));
   }
 

@@ -1,10 +1,12 @@
 package io.curvefs.metaserver.gc;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.tuple;
 
 import io.curvefs.metaserver.group.WriteIntentIndex;
 import io.curvefs.proto.EndWriteIntents;
 import io.curvefs.proto.IntentBasis;
+import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.Reserve;
@@ -63,6 +65,25 @@ class WriteIntentIndexTest extends SpaceFixture {
   }
 
   @Test
+  void a_writer_learns_the_blocks_of_which_another_may_change_a_part() throws Exception {
+    end(1);
+    MutateRequest.Builder whole = overwrite(2, 0, version);
+    whole.getIntentBasisBuilder().setWholeBlocks(true);
+    mutate(whole);
+    assertThat(isSoleWriter(3, 1)).isTrue();
+    assertThat(isSoleWriter(4, 0)).isFalse();
+
+    MutateRequest.Builder all = overwrite(5, 0, version);
+    all.getPutWriteIntentBuilder().addRanges(range(first + 1, 9));
+    MutateReply reply = mutate(all);
+
+    assertThat(reply.getSharedOnlyWithEndedSessions()).isFalse();
+    assertThat(reply.getBlocksOfSoleWritersList())
+        .extracting(range -> range.getAddress() - first, range -> range.getCount())
+        .containsExactly(tuple(1L, 1));
+  }
+
+  @Test
   void a_writer_with_an_outdated_version_is_not_the_sole_one() throws Exception {
     assertThat(mutate(overwrite(1, 0, version - 1)).getSharedBlocks()).isTrue();
   }
@@ -75,6 +96,8 @@ class WriteIntentIndexTest extends SpaceFixture {
             .build();
     WriteIntentIndex next = new WriteIntentIndex(local.group().rows());
 
-    assertThat(next.onApplied(request, Outcome.getDefaultInstance())).isTrue();
+    MutateReply reply = next.onApplied(request, Outcome.getDefaultInstance());
+    assertThat(reply.getSharedBlocks()).isTrue();
+    assertThat(reply.getBlocksOfSoleWritersList()).hasSize(1);
   }
 }

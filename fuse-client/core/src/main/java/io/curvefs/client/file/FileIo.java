@@ -47,6 +47,13 @@ public interface FileIo extends FileAttributeView {
   int read(ReadPatternTracker stream, long offset, ByteBuffer dst, Attributes attributes)
       throws IOException;
 
+  /** Like {@link #read}, for data that the kernel keeps in its page cache. */
+  default int readPages(
+      ReadPatternTracker stream, long offset, ByteBuffer dst, Attributes attributes)
+      throws IOException {
+    return read(stream, offset, dst, attributes);
+  }
+
   /**
    * Like {@link #read}, for a file with data in another mount's journal. Returns false, with the
    * position of dst unchanged, if a block is not cached or the file has changed.
@@ -89,6 +96,11 @@ public interface FileIo extends FileAttributeView {
   default void write(long offset, ByteBuffer src, WriteKind kind, long failuresSeen)
       throws IOException {
     write(offset, src, failuresSeen);
+  }
+
+  /** Like {@link #write}, for zeros that allocate a hole, and that replace no other data. */
+  default void fillHole(long offset, ByteBuffer zeros, long failuresSeen) throws IOException {
+    write(offset, zeros, failuresSeen);
   }
 
   default ServedData served() {

@@ -8,7 +8,7 @@ import io.curvefs.proto.FileSpan;
  * Thread-safe. No method does I/O or waits for any.
  */
 public interface ServedData {
-  /** For storage that does not keep overwritten data. */
+  /** For a file that is not open. */
   ServedData NONE = new ServedData() {};
 
   /**
@@ -17,6 +17,11 @@ public interface ServedData {
    * @param hasPages whether the kernel may already have pages of the file
    */
   default void start(boolean hasPages) {}
+
+  /** Returns true once after a {@link #start} if only the kernel knows the pages that it has. */
+  default boolean takeMustDropPages() {
+    return false;
+  }
 
   /** Records the end of the last such handle. */
   default void stop() {}

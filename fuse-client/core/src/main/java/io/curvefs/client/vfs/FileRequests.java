@@ -185,13 +185,14 @@ public final class FileRequests {
       vfs.handles().allowMapping(opened.handle());
       vfs.locks().lmdb().afterOpen(open);
     }
+    boolean keepsPages = !open.data.served().takeMustDropPages() && opened.keepPages();
     OpenReply reply =
         cache
             .opens()
             .finish(
                 open.cached,
                 open.data,
-                new CacheValidity(!opened.lengthChanged(), opened.keepPages()),
+                new CacheValidity(!opened.lengthChanged(), keepsPages),
                 (flags & ACCESS_MODE) == WRITE_ONLY ? null : () -> vfs.reads().lastKnown(open),
                 appendsDirectly(flags));
     if (open.saved != null && (flags & ACCESS_MODE) != READ_ONLY) {

@@ -37,6 +37,7 @@ final class HoleScanner {
   private long knownEnd;
   private int chunks = CHUNKS_MIN;
   private long length;
+  private long dataVersion;
 
   /**
    * Fetches the first chunks.
@@ -47,6 +48,10 @@ final class HoleScanner {
     this.meta = meta;
     this.inode = inode;
     fetchChunks(from);
+  }
+
+  long dataVersion() {
+    return dataVersion;
   }
 
   long length() {
@@ -94,6 +99,7 @@ final class HoleScanner {
     int first = ChunkLayout.chunkIndex(at);
     ReadReply reply = meta.reads().chunks(inode, first, chunks);
     length = reply.getInodes(0).getLength();
+    dataVersion = reply.getInodes(0).getDataVersion();
     knownEnd = ((long) first + chunks) * ChunkLayout.CHUNK_BYTES;
     chunks = Math.min(4 * chunks, CHUNKS_MAX);
     data.clear();

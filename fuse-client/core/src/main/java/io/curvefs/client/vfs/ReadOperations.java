@@ -54,6 +54,11 @@ public final class ReadOperations {
    * @throws ErrorCodeException ESTALE; see {@link StaleReadGuard}
    */
   public int read(long handle, long offset, ByteBuffer dst) throws IOException {
+    return read(handle, offset, dst, false);
+  }
+
+  private int read(long handle, long offset, ByteBuffer dst, boolean isForPageCache)
+      throws IOException {
     FileHandle open = files.use(handle);
     if (options.readAheadBytesMax() > 0 && open.markFirstRead()) {
       siblings.onRead(open.data.inode(), open.data::isCold);
@@ -69,7 +74,10 @@ public final class ReadOperations {
     }
     int count;
     try {
-      count = open.data.read(open.stream, offset, dst, before);
+      count =
+          isForPageCache
+              ? open.data.readPages(open.stream, offset, dst, before)
+              : open.data.read(open.stream, offset, dst, before);
     } catch (ErrorCodeException e) {
       throw staleReads.onReadFailed(open.data.inode(), e);
     }
@@ -135,7 +143,7 @@ public final class ReadOperations {
   public void readPages(long handle, long offset, ByteBuffer dst) throws IOException {
     FileHandle open = files.get(handle);
     ServedPages.ServedFile served = files.served(open);
-    int count = read(handle, offset, dst);
+    int count = read(handle, offset, dst, true);
     if (served != null && !open.data.served().isTracked()) {
       served.record(offset, dst.slice(dst.position() - count, count), count + dst.remaining());
     }

@@ -1,6 +1,7 @@
 package io.curvefs.client.vfs;
 
 import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.StrandedWrites;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
@@ -13,8 +14,11 @@ import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.Preallocate;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.FileSpans;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.List;
+import java.util.OptionalLong;
 
 /**
  * Implements fallocate(2) and the hole search of lseek(2). On object storage, preallocated space is
@@ -148,15 +152,14 @@ public final class SparseFileOperations {
     }
   }
 
-  /**
-   * Writes zeros into the holes of a range. If space runs out, the file's previous length is
-   * restored.
-   */
+  /** Writes zeros into the holes of a range. If space runs out, it tries to restore the length. */
   private void fill(FileHandle open, long begin, long end) throws IOException {
     FileIo file = open.data;
     open.flush();
+
     HoleScanner holes = new HoleScanner(meta, file.inode(), begin);
     long lengthBefore = holes.length();
+    long versionBefore = holes.dataVersion();
     FileSystemUsage usage = namespace.usage(file.inode());
     if (end - Math.max(begin, lengthBefore) > usage.bytesMax()) {
       throw new ErrorCodeException(ErrorCode.ENOSPC);
@@ -165,22 +168,38 @@ public final class SparseFileOperations {
       for (long at = holes.nextHole(begin, end); at < end; at = holes.nextHole(at, end)) {
         for (long data = holes.nextData(at, end); at < data; ) {
           int count = (int) Math.min(ZEROS.capacity(), data - at);
-          open.write(at, ZEROS.slice(0, count));
+          long from = at;
+          open.write(
+              at + count, () -> file.fillHole(from, ZEROS.slice(0, count), open.failuresAtOpen));
           at += count;
         }
       }
       open.flush();
     } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.ENOSPC && end > lengthBefore) {
-        SetAttributes.Builder back = length(file, lengthBefore);
-        file.setAttributes(back, () -> namespace.setAttributes(back));
+        restoreLength(file, lengthBefore, versionBefore);
       }
       throw e;
     }
   }
 
-  private static SetAttributes.Builder length(FileIo file, long length) {
-    return SetAttributes.newBuilder().setInode(file.inode().value()).setLength(length);
+  /** Truncates a file, unless another mount may have written past that length since a version. */
+  private void restoreLength(FileIo file, long length, long version) throws IOException {
+    InodeId inode = file.inode();
+    SetAttributes.Builder back =
+        SetAttributes.newBuilder().setInode(inode.value()).setLength(length);
+    StrandedWrites tail =
+        new StrandedWrites(
+            meta.pendingWrites().session(), version, List.of(FileSpans.of(length, Long.MAX_VALUE)));
+    file.setAttributes(
+        back,
+        () -> {
+          OptionalLong now = tail.versionIfUntouched(meta, inode);
+          if (now.isEmpty()) {
+            throw new ErrorCodeException(ErrorCode.ENOSPC);
+          }
+          return namespace.setAttributes(back.setBasedOn(now.getAsLong()));
+        });
   }
 
   /**

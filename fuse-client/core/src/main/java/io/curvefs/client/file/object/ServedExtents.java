@@ -208,6 +208,29 @@ final class ServedExtents {
     return bases;
   }
 
+  /** Like {@link #onWritten}, for a write whose bytes become the next base at once, as a copy. */
+  synchronized List<Part<WriteOrigin>> onCopyWritten(long begin, long end, WriteKind kind) {
+    WriteOrigin own = WriteOrigin.copy(Math.max(ownUpTo, syncedVersion));
+    List<Part<WriteOrigin>> bases = new ArrayList<>();
+    for (Part<Entry> part : entries.within(begin, end)) {
+      WriteOrigin base = replaces(kind, part.value()) ? WriteOrigin.NONE : part.value().base;
+      bases.add(new Part<>(part.begin(), part.end(), base));
+    }
+    update(
+        FileSpans.of(begin, end),
+        entry ->
+            replaces(kind, entry) || (entry.base.slice() == null && entry.change == Change.NONE)
+                ? new Entry(own, entry.since, Change.NONE, false)
+                : entry.with(WriteOrigin.copy(entry.base.version()), entry.since));
+    return bases;
+  }
+
+  /** Like {@link #onAppended}, for a copy. No version is known to have it where it is shown. */
+  synchronized void onCopyAppended(FileSpan span, FileSpan shown) {
+    update(span, entry -> new Entry(entry.base.at(-1), entry.since, entry.change, true));
+    update(shown, entry -> new Entry(WriteOrigin.copy(-1), entry.since, Change.NONE, true));
+  }
+
   private static boolean replaces(WriteKind kind, Entry entry) {
     return switch (kind) {
       case PLAIN -> true;
@@ -360,6 +383,12 @@ final class ServedExtents {
       return changedVersion > 0
           && entries.within(begin, end).stream().anyMatch(part -> part.value().isOvertaken());
     }
+  }
+
+  /** Whether another mount may have changed a part of a range since its base. */
+  synchronized boolean mayBeChanged(long begin, long end) {
+    return changedVersion > 0
+        && entries.within(begin, end).stream().anyMatch(part -> part.value().change != Change.NONE);
   }
 
   /** Whether another mount is known to have changed a part of a range since its base. */

@@ -19,6 +19,11 @@ record WriteOrigin(@Nullable Extent slice, long sliceStart, long version) {
 
   static final WriteOrigin UNKNOWN = new WriteOrigin(null, 0, 0);
 
+  /** The data is in no object, but this mount may have a copy; see {@link CopiedRanges}. */
+  static WriteOrigin copy(long version) {
+    return new WriteOrigin(Extent.newBuilder().setSlice(-1).build(), 0, version);
+  }
+
   static WriteOrigin zeros(long version) {
     return new WriteOrigin(Extent.getDefaultInstance(), 0, version);
   }

@@ -208,8 +208,22 @@ public final class BlockReservationClient {
    *
    * @param session the one that sent it
    * @param isShared see {@code MutateReply.shared_blocks}
+   * @param hasLiveRival whether that has another cause than intents whose sessions have ended
+   * @param blocksOfSoleWriters see {@code MutateReply.blocks_of_sole_writers}
    */
-  public record StoredIntent(SessionId session, boolean isShared) {}
+  public record StoredIntent(
+      SessionId session,
+      boolean isShared,
+      boolean hasLiveRival,
+      List<BlockRange> blocksOfSoleWriters) {
+    public StoredIntent(SessionId session, MutateReply reply) {
+      this(
+          session,
+          reply.getSharedBlocks(),
+          reply.getSharedBlocks() && !reply.getSharedOnlyWithEndedSessions(),
+          reply.getBlocksOfSoleWritersList());
+    }
+  }
 
   public StoredIntent putIntent(RaftGroupId group, WriteIntent intent, @Nullable IntentBasis basis)
       throws ErrorCodeException {
@@ -232,7 +246,7 @@ public final class BlockReservationClient {
         deadline,
         session -> {
           MutateReply reply = changes.mutate(group, session, request, deadline);
-          return new StoredIntent(session.id, reply.getSharedBlocks());
+          return new StoredIntent(session.id, reply);
         });
   }
 }

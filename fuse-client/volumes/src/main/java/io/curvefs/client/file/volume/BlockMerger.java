@@ -17,7 +17,10 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.NavigableSet;
 import java.util.Set;
+import java.util.TreeSet;
+import java.util.stream.LongStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -30,6 +33,8 @@ final class BlockMerger {
 
   /** Up to this many blocks are read again after a conflict, which is cheaper than a request. */
   private static final int REREAD_BLOCKS_MAX = 8;
+
+  private static final int TRANSFER_BLOCKS_MAX = BounceBuffer.BYTES_MAX / BLOCK;
 
   private final VolumeIoContext store;
   private final InodeId inode;
@@ -79,16 +84,29 @@ final class BlockMerger {
     }
     mergedOn = base.dataVersion();
     List<BlockRun> added = new ArrayList<>();
+    NavigableSet<Long> left = new TreeSet<>();
     for (long block : blocks) {
-      if (upToDate.contains(block)) {
-        if (copies.containsKey(block)) {
-          added.add(copies.get(block));
-        }
-        continue;
+      if (!upToDate.contains(block)) {
+        left.add(block);
+      } else if (copies.containsKey(block)) {
+        added.add(copies.get(block));
       }
-      BlockMapping located = committed.locateToWrite(block, block + 1);
-      if (!located.version().equals(base) || !merge(located, added)) {
+    }
+    boolean areFew = left.size() <= REREAD_BLOCKS_MAX;
+    while (!left.isEmpty()) {
+      long from = left.first();
+      long to = from;
+      while (to - from < TRANSFER_BLOCKS_MAX && left.remove(to)) {
+        to++;
+      }
+      BlockMapping located = committed.locateToWrite(from, to);
+      if (!located.version().equals(base)) {
         return null;
+      }
+      for (BlockRun current : located.runs()) {
+        if (!merge(current, base, areFew, added)) {
+          return null;
+        }
       }
     }
     return added;
@@ -105,51 +123,113 @@ final class BlockMerger {
     return store.meta().versionIfUntouched(inode, merges).isPresent();
   }
 
-  private boolean merge(BlockMapping located, List<BlockRun> added) throws IOException {
-    BlockRun current = located.runs().get(0);
-    long block = current.fileBlock();
-    ByteBuffer before = current.isHole() ? ByteBuffer.allocate(BLOCK) : read(current);
-    ByteBuffer content = ByteBuffer.allocate(BLOCK).put(0, before, 0, BLOCK);
-    BounceBuffer.zeroFrom(content, located.version().length() - block * BLOCK);
-    pages.copyBlock(block, content);
-
-    BlockRun target = written.pending.at(block);
-    if (target.isHole()) {
-      if (written.overwritten.contains(current) && content.equals(before)) {
-        return true;
+  /** Merges blocks that are adjacent on a volume, or a hole. Returns false after a conflict. */
+  private boolean merge(BlockRun run, FileVersion base, boolean areFew, List<BlockRun> added)
+      throws IOException {
+    boolean needsRead =
+        !run.isHole()
+            && LongStream.range(run.fileBlock(), run.end())
+                .anyMatch(
+                    block ->
+                        pages.overwriteOf(block) != Overwrite.WHOLE
+                            || written.overwritten.covers(block));
+    ByteBuffer before = needsRead ? read(run) : ByteBuffer.allocate(run.count() * BLOCK);
+    ByteBuffer after = ByteBuffer.wrap(before.array().clone());
+    BlockRunMap targets = new BlockRunMap();
+    List<Long> done = new ArrayList<>();
+    for (long block = run.fileBlock(); block < run.end(); block++) {
+      BlockRun current = run.part(block, block + 1);
+      ByteBuffer content = slice(after, run, current);
+      BounceBuffer.zeroFrom(content, base.length() - block * BLOCK);
+      pages.copyBlock(block, content);
+      BlockRun target = written.pending.at(block);
+      if (target.isHole()) {
+        if (written.overwritten.contains(current) && content.equals(slice(before, run, current))) {
+          continue;
+        }
+        target = copies.containsKey(block) ? copies.get(block) : tryTakeCopy(current);
+        if (target == null) {
+          Overwrite kind =
+              current.end() * BLOCK > base.length() ? Overwrite.PART : pages.overwriteOf(block);
+          WriteIntents.Permit permit = tryClaim(current, base, kind);
+          if (permit != null) {
+            if (!writeInPlace(permit, current, base, content)) {
+              return false;
+            }
+            continue;
+          }
+          target = awaitCopy(current, base);
+        }
+        added.add(target);
+      } else {
+        written.mergeAtCommit(
+            block); // it now has bytes of this version, which a later one may lack
       }
-      target = copies.containsKey(block) ? copies.get(block) : takeCopy(current);
-      if (target == null) {
-        return writeInPlace(located, content);
+      // Most conflicts concern other blocks, and a retry without a flush is likelier to succeed.
+      if (merged.add(block) || !areFew || !content.equals(read(target))) {
+        targets.put(target);
       }
-      added.add(target);
-    } else {
-      written.mergeAtCommit(block); // it now has bytes of this version, which a later one may lack
+      done.add(block);
     }
-    // Most conflicts concern other blocks, and a retry without a flush is likelier to succeed.
-    if (merged.add(block) || !content.equals(read(target))) {
+    for (BlockRun target : targets.all()) {
       written.unflushed().add(store.devices(), target.range());
       try (WriteIntents.Permit permit =
-          store.intents().permit(store.meta().groupOf(inode), target.range(), List::of)) {
+          store
+              .intents()
+              .permit(
+                  store.meta().groupOf(inode),
+                  target.range(),
+                  () -> pool.unusedAfter(target.range()))) {
         written.requireReservationValid();
-        permit.write(target.range(), BounceBuffer.of(BLOCK).put(0, content, 0, BLOCK));
+        write(permit, target, slice(after, run, target));
       }
     }
-    upToDate.add(block);
+    upToDate.addAll(done);
     return true;
   }
 
-  private ByteBuffer read(BlockRun block) throws IOException {
-    return ByteBuffer.allocate(BLOCK).put(0, store.devices().read(block.range()), 0, BLOCK);
+  /** Returns a part of the data of a run. */
+  private static ByteBuffer slice(ByteBuffer data, BlockRun run, BlockRun part) {
+    return data.slice((int) (part.fileBlock() - run.fileBlock()) * BLOCK, part.count() * BLOCK);
+  }
+
+  private ByteBuffer read(BlockRun run) throws IOException {
+    int bytes = run.count() * BLOCK;
+    return ByteBuffer.allocate(bytes).put(0, store.devices().read(run.range()), 0, bytes);
+  }
+
+  private static void write(WriteIntents.Permit permit, BlockRun run, ByteBuffer content)
+      throws IOException {
+    int bytes = content.remaining();
+    permit.write(run.range(), BounceBuffer.of(bytes).put(0, content, 0, bytes));
   }
 
   /** Returns null if the volumes are full. */
-  private @Nullable BlockRun takeCopy(BlockRun of) throws ErrorCodeException {
-    ReservedRanges one = isVolumeFull ? null : pool.tryTakeOne(inode, of.address());
-    if (one == null) {
-      isVolumeFull = true;
-      return null;
+  private @Nullable BlockRun tryTakeCopy(BlockRun of) throws ErrorCodeException {
+    ReservedRanges one = isVolumeFull ? null : pool.tryTakeOne(inode, addressBefore(of));
+    isVolumeFull = one == null;
+    return one == null ? null : addCopy(of, one);
+  }
+
+  /**
+   * Waits for space, as a write to a hole does. An append fails at once, because each of its
+   * flushes would only use what the one before has put into quarantine.
+   */
+  private BlockRun awaitCopy(BlockRun of, FileVersion base) throws ErrorCodeException {
+    if (of.end() * BLOCK > base.length() && pages.endBefore(of.end() * BLOCK) > base.length()) {
+      throw new ErrorCodeException(ErrorCode.ENOSPC);
     }
+    int count = pool.earmark(inode, 1, 1, addressBefore(of), of.fileBlock());
+    isVolumeFull = false;
+    return addCopy(of, pool.take(count, addressBefore(of)));
+  }
+
+  /** Returns the address that the copy of a block should follow. */
+  private long addressBefore(BlockRun block) {
+    return copies.getOrDefault(block.fileBlock() - 1, block).address();
+  }
+
+  private BlockRun addCopy(BlockRun of, ReservedRanges one) throws ErrorCodeException {
     written.addReserved(pool, List.of(one));
     if (!one.session().equals(written.session())) {
       throw VolumeMetadataClient.sessionLost();
@@ -159,37 +239,47 @@ final class BlockMerger {
     return copy;
   }
 
+  /** Returns the right to overwrite a block in place until the commit, or null if it is refused. */
+  private WriteIntents.@Nullable Permit tryClaim(BlockRun block, FileVersion base, Overwrite kind)
+      throws ErrorCodeException {
+    if (block.isHole()) {
+      return null;
+    }
+    int group = store.meta().groupOf(inode);
+    for (int attempt = 0; attempt < 2; attempt++) {
+      WriteIntents.Permit permit =
+          store
+              .intents()
+              .permitOverwrite(
+                  group, block.range(), List::of, inode, base, kind != Overwrite.WHOLE);
+      if (permit.allows(kind, block.range())) {
+        written.holdUntilCommit(permit);
+        return permit;
+      }
+      permit.close();
+      store
+          .intents()
+          .forget(
+              group, List.of(block.range())); // the refusal may be old, or concern blocks nearby
+    }
+    return null;
+  }
+
   /**
-   * The fallback for full volumes, on which an overwrite must not fail. It is not safe against a
-   * simultaneous write to the block, so only the sole writer may extend the file that way.
+   * The fallback for full volumes, on which the overwrites of a file's only writer must not fail.
    *
    * @return whether the file still had its version, so that the block was written
    */
-  private boolean writeInPlace(BlockMapping known, ByteBuffer content) throws IOException {
-    BlockRun block = known.runs().get(0);
-    if (block.isHole()) {
-      throw new ErrorCodeException(ErrorCode.ENOSPC);
+  private boolean writeInPlace(
+      WriteIntents.Permit permit, BlockRun block, FileVersion base, ByteBuffer content)
+      throws IOException {
+    committed.invalidate();
+    if (!committed.locateToWrite(block.fileBlock(), block.end()).version().equals(base)) {
+      return false;
     }
-    try (WriteIntents.Permit permit =
-        store
-            .intents()
-            .permitOverwrite(
-                store.meta().groupOf(inode), block.range(), List::of, inode, known.version())) {
-      if (!permit.isOfSoleWriter()
-          && pages.endBefore(block.end() * BLOCK) > known.version().length()) {
-        throw new ErrorCodeException(ErrorCode.ENOSPC);
-      }
-      committed.invalidate();
-      if (!committed
-          .locateToWrite(block.fileBlock(), block.end())
-          .version()
-          .equals(known.version())) {
-        return false;
-      }
-      written.unflushed().add(store.devices(), block.range());
-      permit.write(block.range(), BounceBuffer.of(BLOCK).put(0, content, 0, BLOCK));
-      return true;
-    }
+    written.unflushed().add(store.devices(), block.range());
+    write(permit, block, content);
+    return true;
   }
 
   /** Returns the blocks that were taken for earlier attempts, and that the commit did not use. */

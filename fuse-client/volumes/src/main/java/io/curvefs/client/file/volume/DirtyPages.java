@@ -9,6 +9,7 @@ import io.curvefs.space.VolumeLayout;
 import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.BitSet;
 import java.util.Collection;
 import java.util.Deque;
 import java.util.List;
@@ -34,6 +35,11 @@ final class DirtyPages {
     final ByteBuffer bytes;
     DirtyRanges written = new DirtyRanges();
 
+    /** The written bytes that are {@link RepeatedBytes}, and their oldest version. */
+    final BitSet repeated = new BitSet(0);
+
+    long repeatedVersion = Long.MAX_VALUE;
+
     DirtyPage(@Nullable BufferPage page) {
       this.page = page;
       this.bytes = page == null ? ByteBuffer.allocate(PAGE_BYTES) : page.buffer();
@@ -45,14 +51,62 @@ final class DirtyPages {
       }
     }
 
-    boolean isWhole() {
+    boolean isAllWritten() {
       return written.bytes() == PAGE_BYTES;
+    }
+
+    /** Writes a range. A byte that repeats an earlier write's change keeps that change. */
+    void put(int from, int to, ByteBuffer src, int position, @Nullable RepeatedBytes repeats) {
+      if (repeats == null) {
+        bytes.put(from, src, position, to - from);
+        repeated.clear(from, to);
+      } else {
+        int at = from;
+        for (DirtyRange earlier : written.within(from, to)) {
+          putFirst(at, earlier.from(), src, position + at - from, repeats.inPage());
+          for (at = earlier.from(); at < earlier.to(); at++) {
+            if (!repeats.inPage().get(at) || repeated.get(at)) {
+              bytes.put(at, src.get(position + at - from));
+            }
+          }
+          BitSet changed = new BitSet();
+          changed.set(earlier.from(), earlier.to());
+          changed.andNot(repeats.inPage());
+          repeated.andNot(changed);
+        }
+        putFirst(at, to, src, position + at - from, repeats.inPage());
+        repeatedVersion = Math.min(repeatedVersion, repeats.version());
+      }
+      written.add(from, to);
+    }
+
+    private void putFirst(int from, int to, ByteBuffer src, int position, BitSet repeats) {
+      if (from < to) {
+        bytes.put(from, src, position, to - from);
+        BitSet added = repeats.get(0, to);
+        added.clear(0, from);
+        repeated.or(added);
+      }
     }
   }
 
-  /** A snapshot of written data at a file offset. */
+  /**
+   * A snapshot of written data at a file offset.
+   *
+   * @param repeated the indexes of the {@link RepeatedBytes}
+   */
   @SuppressWarnings("ArrayRecordComponent") // never compared
-  record CopiedRange(long offset, byte[] bytes) {}
+  record CopiedRange(long offset, byte[] bytes, BitSet repeated) {
+    /** Copies the bytes that a program has changed over the data at an index of a buffer. */
+    void applyTo(ByteBuffer data, int index) {
+      for (int from = repeated.nextClearBit(0); from < bytes.length; ) {
+        int next = repeated.nextSetBit(from);
+        int to = next < 0 ? bytes.length : next;
+        data.put(index + from, bytes, from, to - from);
+        from = repeated.nextClearBit(to);
+      }
+    }
+  }
 
   boolean isEmpty() {
     return pages.isEmpty();
@@ -74,8 +128,14 @@ final class DirtyPages {
    * @param spare free pages to use where a page is missing. Appends that have moved can need one
    *     more than was acquired for them. It comes from the heap, because their commit cannot wait
    *     for memory
+   * @param repeats null unless the data lies within one page
    */
-  void put(long offset, ByteBuffer src, int length, Deque<BufferPage> spare) {
+  void put(
+      long offset,
+      ByteBuffer src,
+      int length,
+      @Nullable RepeatedBytes repeats,
+      Deque<BufferPage> spare) {
     int done = 0;
     while (done < length) {
       long number = (offset + done) / PAGE_BYTES;
@@ -86,9 +146,8 @@ final class DirtyPages {
         dirty = new DirtyPage(spare.poll());
         pages.put(number, dirty);
       }
-      dirty.bytes.put(start, src, src.position(), count);
+      dirty.put(start, start + count, src, src.position(), repeats);
       src.position(src.position() + count);
-      dirty.written.add(start, start + count);
       done += count;
     }
   }
@@ -105,9 +164,12 @@ final class DirtyPages {
         (number, page) -> {
           DirtyPage older = pages.putIfAbsent(number, page);
           if (older != null) {
+            RepeatedBytes repeats =
+                page.repeated.isEmpty()
+                    ? null
+                    : new RepeatedBytes(page.repeated, page.repeatedVersion);
             for (DirtyRange range : page.written.all()) {
-              older.bytes.put(range.from(), page.bytes, range.from(), range.length());
-              older.written.add(range.from(), range.to());
+              older.put(range.from(), range.to(), page.bytes, range.from(), repeats);
             }
             page.addMemoryTo(spare);
           }
@@ -130,14 +192,8 @@ final class DirtyPages {
       long begin = entry.getKey() * PAGE_BYTES;
       int staying = (int) Math.max(0, from - begin);
       List<CopiedRange> ranges = new ArrayList<>();
-      copy(page.bytes, page.written, begin, begin, staying, ranges);
-      copy(
-          page.bytes,
-          page.written,
-          begin + to - from,
-          begin + to - from + staying,
-          PAGE_BYTES,
-          ranges);
+      copy(page, begin, begin, staying, ranges);
+      copy(page, begin + to - from, begin + to - from + staying, PAGE_BYTES, ranges);
       page.addMemoryTo(spare);
       putAll(previous, spare);
       previous = ranges;
@@ -159,14 +215,22 @@ final class DirtyPages {
       DirtyRanges rest = new DirtyRanges();
       first.written.within(0, staying).forEach(range -> rest.add(range.from(), range.to()));
       first.written = rest;
+      first.repeated.clear(staying, PAGE_BYTES);
     }
     other.pages.putAll(pages.tailMap(number, !isSplit));
     pages.tailMap(number, !isSplit).clear();
   }
 
   private void putAll(List<CopiedRange> ranges, Deque<BufferPage> spare) {
-    ranges.forEach(
-        range -> put(range.offset, ByteBuffer.wrap(range.bytes), range.bytes.length, spare));
+    for (CopiedRange range : ranges) {
+      RepeatedBytes repeats = null;
+      if (!range.repeated.isEmpty()) { // so it has no appends, and has not moved
+        BitSet inPage = new BitSet();
+        range.repeated.stream().forEach(i -> inPage.set((int) (range.offset % PAGE_BYTES) + i));
+        repeats = new RepeatedBytes(inPage, -1);
+      }
+      put(range.offset, ByteBuffer.wrap(range.bytes), range.bytes.length, repeats, spare);
+    }
   }
 
   /** Returns the end of the data below an offset, or 0 if there is none. */
@@ -206,36 +270,31 @@ final class DirtyPages {
   /** Whether any byte of a file block is dirty. */
   boolean touches(long block) {
     DirtyPage page = pages.get(block / PAGE_BLOCKS);
-    return page != null && (page.isWhole() || !dirtyRangesOf(block).isEmpty());
+    return page != null && (page.isAllWritten() || !dirtyRangesOf(block).isEmpty());
   }
 
   /** Copies the dirty data within a range. */
   void copy(long offset, int length, List<CopiedRange> into) {
     pages
         .subMap(offset / PAGE_BYTES, true, (offset + length - 1) / PAGE_BYTES, true)
-        .forEach(
-            (number, page) ->
-                copy(page.bytes, page.written, number * PAGE_BYTES, offset, length, into));
+        .forEach((number, page) -> copy(page, number * PAGE_BYTES, offset, length, into));
   }
 
   /**
-   * Copies the dirty data within a range from a buffer that holds any part of the file.
+   * Copies the dirty data within a range from a page that holds any part of the file.
    *
-   * @param begin the file offset that the buffer and its ranges are relative to
+   * @param begin the file offset of the page
    */
   private static void copy(
-      ByteBuffer piece,
-      DirtyRanges written,
-      long begin,
-      long offset,
-      int length,
-      List<CopiedRange> into) {
-    int from = (int) Math.max(0, Math.min(piece.capacity(), offset - begin));
-    int to = (int) Math.max(0, Math.min(piece.capacity(), offset + length - begin));
-    for (DirtyRange range : from < to ? written.within(from, to) : List.<DirtyRange>of()) {
+      DirtyPage page, long begin, long offset, int length, List<CopiedRange> into) {
+    int from = (int) Math.max(0, Math.min(PAGE_BYTES, offset - begin));
+    int to = (int) Math.max(0, Math.min(PAGE_BYTES, offset + length - begin));
+    for (DirtyRange range : from < to ? page.written.within(from, to) : List.<DirtyRange>of()) {
       byte[] bytes = new byte[range.length()];
-      piece.get(range.from(), bytes);
-      into.add(new CopiedRange(begin + range.from(), bytes));
+      page.bytes.get(range.from(), bytes);
+      into.add(
+          new CopiedRange(
+              begin + range.from(), bytes, page.repeated.get(range.from(), range.to())));
     }
   }
 
@@ -279,9 +338,28 @@ final class DirtyPages {
     return (int) (block % PAGE_BLOCKS) * BLOCK;
   }
 
-  /** Whether the entire block was written. */
+  /** Whether the writes replace all bytes of a block, whatever it has. */
   boolean isWhole(long block) {
-    if (pageOf(block).isWhole()) {
+    int begin = withinPage(block);
+    int repeated = pageOf(block).repeated.nextSetBit(begin);
+    return (repeated < 0 || repeated >= begin + BLOCK) && isAllWritten(block);
+  }
+
+  Overwrite overwriteOf(long block) {
+    if (!touches(block) || !isAllWritten(block)) {
+      return Overwrite.PART;
+    }
+    return isWhole(block) ? Overwrite.WHOLE : Overwrite.REPEATING;
+  }
+
+  /** Returns the oldest version from which the page of a block repeats bytes. */
+  long repeatedVersion(long block) {
+    return pageOf(block).repeatedVersion;
+  }
+
+  /** Whether each byte of a block was either changed or repeated. */
+  boolean isAllWritten(long block) {
+    if (pageOf(block).isAllWritten()) {
       return true;
     }
     List<DirtyRange> written = dirtyRangesOf(block);
@@ -307,7 +385,7 @@ final class DirtyPages {
     return all.flip();
   }
 
-  /** Fills the unwritten parts of a block with its previous content. */
+  /** Gives the unwritten and the repeated bytes of a block their previous content. */
   void fill(long block, ByteBuffer before) {
     ByteBuffer page = pageOf(block).bytes;
     int begin = withinPage(block);
@@ -317,15 +395,18 @@ final class DirtyPages {
       at = range.to();
     }
     page.put(at, before, at - begin, begin + BLOCK - at);
+    BitSet repeated = pageOf(block).repeated.get(begin, begin + BLOCK);
+    for (int from = repeated.nextSetBit(0); from >= 0; ) {
+      int to = repeated.nextClearBit(from);
+      page.put(begin + from, before, from, to - from);
+      from = repeated.nextSetBit(to);
+    }
   }
 
-  /** Copies the dirty data of a file block, if it has any, over that block's content. */
+  /** Copies the changed bytes of a file block, if it has any, over that block's content. */
   void copyBlock(long block, ByteBuffer content) {
-    if (touches(block)) {
-      for (DirtyRange range : dirtyRangesOf(block)) {
-        content.put(
-            range.from() - withinPage(block), pageOf(block).bytes, range.from(), range.length());
-      }
-    }
+    List<CopiedRange> ranges = new ArrayList<>();
+    copy(block * BLOCK, BLOCK, ranges);
+    ranges.forEach(range -> range.applyTo(content, (int) (range.offset % BLOCK)));
   }
 }

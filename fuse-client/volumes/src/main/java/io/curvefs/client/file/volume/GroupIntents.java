@@ -60,8 +60,11 @@ final class GroupIntents {
     /** The session that stored it; null if no write may start under it. */
     private @Nullable SessionId session;
 
-    /** See {@link StoredIntent#isShared}. */
-    private boolean isShared;
+    /** Null until the metaservers have stored it. */
+    private @Nullable StoredIntent reply;
+
+    /** Whether its sender has declared that it changes no part of a block. */
+    private boolean isOfWholeBlocks;
 
     private Intent(WriteIntent message, long now) {
       this.message = message;
@@ -98,9 +101,11 @@ final class GroupIntents {
   }
 
   /** Lets writes use an intent that the metaservers have stored. */
-  synchronized void stored(Intent intent, StoredIntent reply, List<BlockRange> ranges) {
+  synchronized void stored(
+      Intent intent, StoredIntent reply, List<BlockRange> ranges, boolean isOfWholeBlocks) {
     intent.session = reply.session();
-    intent.isShared = reply.isShared();
+    intent.reply = reply;
+    intent.isOfWholeBlocks = isOfWholeBlocks;
     ranges.forEach(range -> usable.put(range, intent));
   }
 
@@ -131,8 +136,23 @@ final class GroupIntents {
     return List.of();
   }
 
-  synchronized boolean isShared(Intent intent) {
-    return intent.isShared;
+  /** Whether a stored intent lets this process overwrite committed blocks in place. */
+  synchronized boolean allows(Intent intent, Overwrite write, BlockRange blocks) {
+    StoredIntent reply = Objects.requireNonNull(intent.reply);
+    return switch (write) {
+      case WHOLE ->
+          reply.blocksOfSoleWriters().stream()
+              .noneMatch(
+                  range -> blocks.overlaps(new BlockRange(range.getAddress(), range.getCount())));
+      case REPEATING -> !intent.isOfWholeBlocks && !reply.hasLiveRival();
+      case PART -> !intent.isOfWholeBlocks && !reply.isShared();
+    };
+  }
+
+  /** Whether a new intent could let this process change parts of blocks, and these do not. */
+  synchronized boolean areOnlyOfWholeBlocks(List<Intent> stored) {
+    return stored.stream().anyMatch(intent -> intent.isOfWholeBlocks)
+        && stored.stream().noneMatch(intent -> Objects.requireNonNull(intent.reply).hasLiveRival());
   }
 
   /** Makes later writes to these blocks store a new intent. */

@@ -14,6 +14,7 @@ import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
 import java.util.Objects;
+import java.util.function.LongFunction;
 import java.util.function.LongPredicate;
 import java.util.stream.LongStream;
 import org.jspecify.annotations.Nullable;
@@ -27,6 +28,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class PageFlusher {
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
+  private static final ByteBuffer ZEROS = ByteBuffer.allocate(BLOCK);
   static final int PAGES_PER_WRITE = BounceBuffer.BYTES_MAX / DirtyPages.PAGE_BYTES;
 
   /**
@@ -40,6 +42,7 @@ final class PageFlusher {
   private final ReservedBlockPool pool;
 
   private final WrittenBlocks written;
+  private final ServedBytes served;
 
   /** The session that reserved the pending blocks, or null if there are none. */
   private final @Nullable SessionId owner;
@@ -54,6 +57,9 @@ final class PageFlusher {
 
   /** Committed blocks that were overwritten. */
   private final List<BlockRun> overwritten = new ArrayList<>();
+
+  /** No other mount may become the sole writer of a block while it is being overwritten. */
+  private final List<WriteIntents.Permit> permits = new ArrayList<>();
 
   /** Blocks taken from the pool, in the order of {@link #added}; some may not be written yet. */
   private final List<ReservedRanges> taken = new ArrayList<>();
@@ -85,6 +91,7 @@ final class PageFlusher {
       BlockMapCache committed,
       ReservedBlockPool pool,
       WrittenBlocks written,
+      ServedBytes served,
       UncommittedVolumeWrites.WriteOut batch,
       IoAction overwriteCheck) {
     this.overwriteCheck = overwriteCheck;
@@ -93,6 +100,7 @@ final class PageFlusher {
     this.committed = committed;
     this.pool = pool;
     this.written = written;
+    this.served = served;
     this.owner = written.session();
     this.pages = batch.pages();
     this.earmarked = batch.earmarked();
@@ -177,7 +185,7 @@ final class PageFlusher {
               .toList();
       if (!located.version().equals(now.version)) {
         for (BlockRun part : same) {
-          fillUnwritten(part, located.validBytes());
+          fillUnwritten(part, located.validBytes(), located.version());
         }
       }
       overwriteCheck.run();
@@ -188,9 +196,12 @@ final class PageFlusher {
     return now;
   }
 
-  private void fillUnwritten(BlockRun run, long fileValid) throws IOException {
+  private void fillUnwritten(BlockRun run, long fileValid, BlockMapCache.FileVersion version)
+      throws IOException {
     for (long block = run.fileBlock(); block < run.end(); block++) {
-      if (!pages.isWhole(block)) {
+      if (!pages.isWhole(block)
+          && !(pages.isAllWritten(block)
+              && served.isUnchanged(pages.repeatedVersion(block), version.dataVersion()))) {
         fill(block, run, fileValid);
       }
     }
@@ -232,6 +243,8 @@ final class PageFlusher {
       if (allBegun) {
         throw e;
       }
+    } finally {
+      permits.forEach(WriteIntents.Permit::close);
     }
   }
 
@@ -269,15 +282,13 @@ final class PageFlusher {
     BlockRun run = place.run;
     long length = place.version.length();
     LongPredicate isLast = block -> length % BLOCK != 0 && block == length / BLOCK;
-    LongPredicate needsSoleWriter = block -> !pages.isWhole(block) || isLast.test(block);
     // Appends that the commit is going to move must not replace the data at their old offset.
-    long endBlock = length > appendsFrom ? appendsFrom / BLOCK : Long.MAX_VALUE;
-    boolean isSoleWriter =
-        LongStream.range(run.fileBlock(), run.end()).anyMatch(needsSoleWriter)
-            && tryBecomeSoleWriter(place);
+    long endBlock =
+        Math.min(run.end(), length > appendsFrom ? appendsFrom / BLOCK : Long.MAX_VALUE);
+    LongPredicate mayOverwrite = claim(place, endBlock, isLast);
     long begin = run.fileBlock();
     for (long block = begin; block <= run.end(); block++) {
-      if (block < Math.min(run.end(), endBlock) && (isSoleWriter || !needsSoleWriter.test(block))) {
+      if (block < endBlock && mayOverwrite.test(block)) {
         if (isLast.test(block)) {
           written.overwritten.markLastBlock(block);
         }
@@ -294,23 +305,36 @@ final class PageFlusher {
     }
   }
 
-  private boolean tryBecomeSoleWriter(MappedRun place) throws ErrorCodeException {
-    if (store.sharedFiles().contains(inode)) {
-      return false;
+  /** Gets an intent for committed blocks, and returns a test of those that may change in place. */
+  private LongPredicate claim(MappedRun place, long endBlock, LongPredicate isLast)
+      throws ErrorCodeException {
+    BlockRun run = place.run;
+    LongFunction<Overwrite> kind =
+        block -> isLast.test(block) ? Overwrite.PART : pages.overwriteOf(block);
+    LongPredicate isWhole = block -> kind.apply(block) == Overwrite.WHOLE;
+    boolean changesParts =
+        !store.sharedFiles().contains(inode)
+            && !LongStream.range(run.fileBlock(), run.end()).allMatch(isWhole);
+    if (!changesParts && LongStream.range(run.fileBlock(), endBlock).noneMatch(isWhole)) {
+      return block -> false;
     }
-    WriteIntents.Permit permit = permit(place.run, place.ownership, place.version);
-    if (permit.isOfSoleWriter()) {
-      written.holdUntilCommit(permit);
-      return true;
+    WriteIntents.Permit permit = permit(run, place.ownership, place.version, changesParts);
+    LongPredicate isAllowed =
+        block -> permit.allows(kind.apply(block), run.part(block, block + 1).range());
+    if (!changesParts) {
+      permits.add(permit);
+      return isWhole.and(isAllowed);
     }
-    permit.close();
-    store.sharedFiles().add(inode);
-    return false;
+    written.holdUntilCommit(permit);
+    if (!LongStream.range(run.fileBlock(), run.end()).allMatch(isAllowed)) {
+      store.sharedFiles().add(inode);
+    }
+    return isAllowed;
   }
 
   /** Writes a part of a run that already has blocks. */
   private void write(BlockRun part, MappedRun place) throws IOException {
-    fillUnwritten(part, place.valid);
+    fillUnwritten(part, place.valid, place.version);
     submitWrite(part, place.ownership, place.version);
     lastAddress = part.address() + part.count() - 1;
   }
@@ -348,10 +372,11 @@ final class PageFlusher {
    */
   private void fill(long block, BlockRun where, long fileValid) throws IOException {
     long valid = where.isHole() ? 0 : fileValid - block * BLOCK;
-    ByteBuffer before =
-        valid > 0
-            ? store.devices().read(where.part(block, block + 1).range())
-            : BounceBuffer.of(BLOCK);
+    if (valid <= 0) {
+      pages.fill(block, ZEROS);
+      return;
+    }
+    ByteBuffer before = store.devices().read(where.part(block, block + 1).range());
     BounceBuffer.zeroFrom(before, valid);
     pages.fill(block, before);
   }
@@ -433,12 +458,13 @@ final class PageFlusher {
       throws IOException {
     writes.awaitSlot(); // this wait may leave the lease in doubt or the mapping expired
     ownership.await(store); // wait here rather than on a shared transfer thread
-    permit(run, ownership, of).close(); // likewise, and parallel transfers then share one intent
+    permit(run, ownership, of, false)
+        .close(); // likewise, and parallel transfers then share one intent
     WritableParts known = refreshed(run, new WritableParts(List.of(run), ownership, of));
     written.unflushed().add(store.devices(), run.range());
     writes.submit(
         () -> {
-          try (WriteIntents.Permit permit = permit(run, ownership, of)) {
+          try (WriteIntents.Permit permit = permit(run, ownership, of, false)) {
             ownership.await(store); // the lease may have come into doubt while queued
             ownership.check(store);
             if (ownership.session == null) {
@@ -459,7 +485,10 @@ final class PageFlusher {
   }
 
   private WriteIntents.Permit permit(
-      BlockRun run, BlockOwnership ownership, BlockMapCache.@Nullable FileVersion of)
+      BlockRun run,
+      BlockOwnership ownership,
+      BlockMapCache.@Nullable FileVersion of,
+      boolean changesParts)
       throws ErrorCodeException {
     int group = store.meta().groupOf(inode);
     return ownership.session != null
@@ -471,6 +500,7 @@ final class PageFlusher {
                 run.range(),
                 () -> committed.blocksNear(run.fileBlock()),
                 inode,
-                Objects.requireNonNull(of));
+                Objects.requireNonNull(of),
+                changesParts);
   }
 }

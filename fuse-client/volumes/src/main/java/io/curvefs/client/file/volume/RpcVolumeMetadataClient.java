@@ -246,7 +246,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   @Override
   public void releaseBlocks(int group, SessionId session, long numberMax, List<BlockRange> ranges)
       throws ErrorCodeException {
-    keeper.intents().beforeReturn(group, ranges);
+    keeper.intents().forget(group, ranges);
     release(group, session, numberMax, ranges, keeper.intents().mayReach(ranges));
   }
 

@@ -3,6 +3,7 @@ package io.curvefs.client.file.volume;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.readahead.FileRange;
+import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.DirtyDataRetryPolicy;
 import io.curvefs.client.file.DirtyMemoryLimiter;
@@ -53,6 +54,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   private final InodeId inode;
   private final BlockMapCache committed;
   private final VolumeBlockCommitter commit;
+  private final ServedBytes served;
 
   @GuardedBy("this")
   private DirtyPages buffered = new DirtyPages();
@@ -160,12 +162,14 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
       BlockMapCache committed,
       BlockRunMap pending,
       VolumeBlockCommitter commit,
+      ServedBytes served,
       Runnable backgroundWriteOut) {
     this.store = store;
     this.inode = inode;
     this.committed = committed;
     this.pending = pending;
     this.commit = commit;
+    this.served = served;
     this.unfinished = new UnfinishedAppend(store.state(), store.scheduler());
     this.scheduler =
         new WriteOutScheduler(store.background(), store.nanoTime(), backgroundWriteOut);
@@ -254,10 +258,18 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
    * lock.
    */
   void requireNotOvertaken() throws ErrorCodeException {
-    if (isOvertaken()) {
-      dropIfDirty();
+    if (dropIfOvertaken()) {
       throw FileIo.dataDropped(inode);
     }
+  }
+
+  /** Like {@link #requireNotOvertaken}, but returns whether it would fail. */
+  boolean dropIfOvertaken() throws ErrorCodeException {
+    boolean isOvertaken = isOvertaken();
+    if (isOvertaken) {
+      dropIfDirty();
+    }
+    return isOvertaken;
   }
 
   /**
@@ -275,6 +287,12 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   private boolean isOvertaken() throws ErrorCodeException {
     if (!isDirty()) {
       return false;
+    }
+    if (served.hasUnknownConflict()) {
+      log.warn(
+          "{}: the writes are dropped, because another host has written to the same range, and this mount no longer knows their earlier content",
+          writers.describe(inode));
+      return true;
     }
     boolean hasLostSession = firstSession != store.meta().latestSession();
     if (writers.areDead(hasLostSession)) {
@@ -315,12 +333,19 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
    * the data would overlap or follow uncommitted appends.
    */
   synchronized boolean tryPut(
-      long at, ByteBuffer src, int length, Deque<BufferPage> spare, int blocks, long failuresSeen)
+      long at,
+      ByteBuffer src,
+      int length,
+      RepeatedBytes.Finder repeats,
+      Deque<BufferPage> spare,
+      int blocks,
+      long failuresSeen)
       throws ErrorCodeException {
     if (at + length > appendsFrom) {
       return false;
     }
-    put(at, src, length, spare, blocks, failuresSeen);
+    requireNoFailure(failuresSeen);
+    put(at, src, length, repeats.find(at, src.slice(src.position(), length)), spare, blocks);
     return true;
   }
 
@@ -334,17 +359,19 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
       long end,
       ByteBuffer src,
       int length,
-      boolean mayContinue,
+      AppendPart part,
       Deque<BufferPage> spare,
       int blocks,
       long failuresSeen)
       throws ErrorCodeException {
     long at = appendOffset(end);
-    put(at, src, length, spare, blocks, failuresSeen);
+    requireNoFailure(failuresSeen);
+    served.onAppended(at, src.slice(src.position(), length), part.shownAt());
+    put(at, src, length, null, spare, blocks);
     appendsFrom = Math.min(appendsFrom, at);
     appendCount++;
     endOpenPart();
-    if (mayContinue) {
+    if (part.mayContinue()) {
       openPartBytes = length;
       unfinished.onAccepted();
     }
@@ -420,7 +447,9 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     redirty();
     long to = endWithoutAppends(length);
     store.buffer().release(buffered.moveTail(appendsFrom, to));
+
     writtenEnd += to - appendsFrom;
+    served.onAppendsMoved(to, writtenEnd);
     appendsFrom = to;
     store.listener().localWritesLost(inode); // the kernel may have them at their old offset
   }
@@ -443,12 +472,20 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   }
 
   @GuardedBy("this")
-  private void put(
-      long at, ByteBuffer src, int length, Deque<BufferPage> spare, int blocks, long failuresSeen)
-      throws ErrorCodeException {
+  private void requireNoFailure(long failuresSeen) throws ErrorCodeException {
     if (failures > failuresSeen) {
       throw FileIo.dataDropped(inode);
     }
+  }
+
+  @GuardedBy("this")
+  private void put(
+      long at,
+      ByteBuffer src,
+      int length,
+      @Nullable RepeatedBytes repeats,
+      Deque<BufferPage> spare,
+      int blocks) {
     if (writtenEnd == 0) {
       scheduler.onFirstWrite();
     }
@@ -456,7 +493,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
       bufferedSession = store.meta().latestSession();
     }
     durability.onWritten();
-    buffered.put(at, src, length, spare);
+    buffered.put(at, src, length, repeats, spare);
     stamp++;
     earmarked += blocks;
     writtenEnd = Math.max(writtenEnd, at + length);
@@ -509,6 +546,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
    */
   synchronized WriteOut beginWriteOut(boolean all) {
     store.buffer().sent(this);
+    served.onWriteOut();
     DirtyPages pages = buffered;
     buffered = new DirtyPages();
     long end = writtenEnd;
@@ -616,6 +654,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   private void drop() {
     failures++;
     durability.onDropped();
+    served.onWritesLost();
     writtenEnd = 0;
     sentEnd = 0;
     appendsFrom = NO_APPENDS;
@@ -638,6 +677,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   /** Records the empty commit of the {@link OverwriteAnnouncer}. */
   synchronized void onAnnounced(long basedOn, Attributes after) {
     committed.advance(after, List.of());
+    served.onChangedLocally(after);
     if (ownVersion == basedOn) {
       ownVersion = after.dataVersion();
     }
@@ -666,6 +706,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   synchronized void onCommitted(CommitInput written, VolumeBlockCommitter.CommitResult done) {
     Attributes after = done.after();
     committed.committed(after, done.added());
+    served.onCommitted(after, buffered.isEmpty());
     attributes.committed(written.attributes());
     ownVersion = after.dataVersion();
     firstSession = buffered.isEmpty() ? store.meta().latestSession() : bufferedSession;

@@ -40,6 +40,7 @@ final class VolumeBlockCommitter {
   private final BlockMapCache committed;
 
   private final WrittenBlocks blocks;
+  private final ServedBytes served;
   private volatile boolean cancelled;
 
   /** The bytes that may have changed on the devices since the last commit that got a response. */
@@ -81,10 +82,15 @@ final class VolumeBlockCommitter {
   record CommitResult(Attributes after, List<BlockRun> added) {}
 
   VolumeBlockCommitter(
-      VolumeIoContext store, InodeId inode, BlockMapCache committed, BlockRunMap pending) {
+      VolumeIoContext store,
+      InodeId inode,
+      BlockMapCache committed,
+      BlockRunMap pending,
+      ServedBytes served) {
     this.store = store;
     this.inode = inode;
     this.committed = committed;
+    this.served = served;
     this.blocks =
         new WrittenBlocks(store, committed, pending, new OverwrittenBlocks(inode, committed));
   }
@@ -104,7 +110,7 @@ final class VolumeBlockCommitter {
     for (FileRange range : batch.pages().rangesBefore(Long.MAX_VALUE)) {
       changed.add(FileSpans.of(range.offset(), range.end()));
     }
-    return new PageFlusher(store, inode, committed, from, blocks, batch, overwriteCheck);
+    return new PageFlusher(store, inode, committed, from, blocks, served, batch, overwriteCheck);
   }
 
   /**
@@ -138,7 +144,7 @@ final class VolumeBlockCommitter {
       if (copies != null) {
         try {
           List<BlockRun> added = toCommit(written.runs(), copies);
-          Attributes after = commitOnVersion(base, written, added, changed.toList());
+          Attributes after = commitOnVersion(base, written, added, changed);
           changed = new FileSpans();
           inDoubtBase = null;
           blocks.onCommitted(merger.unused(copies));
@@ -206,9 +212,9 @@ final class VolumeBlockCommitter {
                 time,
                 time,
                 AttributesToCommit.NONE);
-        // A commit without any range would count as a change of the whole file.
-        Attributes after = commitOnVersion(now, zeros, added, List.of(FileSpans.of(0, 0)));
+        Attributes after = commitOnVersion(now, zeros, added, new FileSpans());
         committed.committed(after, added);
+        served.onChangedLocally(after);
         store.listener().changedLocally(inode, after.previousDataVersion(), after.dataVersion());
         version = after.dataVersion();
       }
@@ -232,15 +238,14 @@ final class VolumeBlockCommitter {
    * @throws ErrorCodeException CHANGED if the file's version has changed; nothing was committed
    */
   private Attributes commitOnVersion(
-      BlockMapCache.FileVersion base,
-      CommitInput written,
-      List<BlockRun> added,
-      List<FileSpan> ranges)
+      BlockMapCache.FileVersion base, CommitInput written, List<BlockRun> added, FileSpans spans)
       throws IOException {
     blocks.flushDevices();
     if (blocks.session() != null) {
       blocks.requireReservationValid();
     }
+    // A commit without any range would count as a change of the whole file.
+    List<FileSpan> ranges = spans.toList().isEmpty() ? List.of(FileSpans.of(0, 0)) : spans.toList();
     Attributes after = null;
     List<BlockRun> runs = BlockMapCache.splitAtChunks(added);
     int from = 0;
@@ -258,7 +263,7 @@ final class VolumeBlockCommitter {
       }
       byChunk(runs.subList(from, to)).forEach(commit::addChunks);
       boolean isLast = to == runs.size();
-      commit.addAllWritten(isLast ? ranges : List.of());
+      commit.addAllWritten(isLast ? ranges : List.of()).setWidened(spans.isWidened());
       after = send(base, commit, isLast ? written.attributes() : AttributesToCommit.NONE);
       from = to;
     } while (from < runs.size());

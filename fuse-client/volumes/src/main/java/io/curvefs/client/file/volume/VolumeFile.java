@@ -12,6 +12,8 @@ import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileWriters;
 import io.curvefs.client.file.ReadPatternTracker;
+import io.curvefs.client.file.ServedData;
+import io.curvefs.client.file.WriteKind;
 import io.curvefs.client.file.volume.BlockMapCache.FileVersion;
 import io.curvefs.client.file.volume.VolumeReadAheadCache.ReadSource;
 import io.curvefs.client.meta.Attributes;
@@ -22,6 +24,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.runtime.metrics.ServiceTier;
 import io.curvefs.runtime.metrics.TierTrace;
+import io.curvefs.slice.FileSpans;
 import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -55,6 +58,7 @@ final class VolumeFile implements FileIo {
   private final BlockMapCache committed;
   private final VolumeReader reader;
   private final @Nullable CachedVolumeReader cached;
+  private final ServedBytes served;
   private final VolumeWriter writer;
   final UncommittedVolumeWrites writes;
 
@@ -68,7 +72,8 @@ final class VolumeFile implements FileIo {
     this.reader = new VolumeReader(store.devices(), store.freshness(), committed);
     this.cached =
         cache == null ? null : new CachedVolumeReader(cache, store.meta(), inode, committed);
-    this.writer = new VolumeWriter(store, inode, committed, reader);
+    this.served = store.servedFiles().open(inode);
+    this.writer = new VolumeWriter(store, inode, committed, reader, served);
     this.writes = writer.writes();
   }
 
@@ -100,9 +105,34 @@ final class VolumeFile implements FileIo {
   @Override
   public int read(ReadPatternTracker stream, long offset, ByteBuffer dst, Attributes attributes)
       throws IOException {
+    if (served.hasUnknownConflict()) {
+      writer.dropIfOvertaken(); // or its pages would hide the other mount's bytes
+    }
     boolean hasCommitted = commitAppends(offset + dst.remaining());
     return readAsOf(
         stream, offset, dst, hasCommitted ? withUncommitted(this::lastKnown) : attributes);
+  }
+
+  @Override
+  public int readPages(
+      ReadPatternTracker stream, long offset, ByteBuffer dst, Attributes attributes)
+      throws IOException {
+    ServedBytes.PageRead read = served.beginRead(offset, dst.remaining());
+    int start = dst.position();
+    int count = 0;
+    try {
+      count = read(stream, offset, dst, attributes);
+      return count;
+    } finally {
+      if (read != null) {
+        served.endRead(read, dst.slice(start, count), attributes.dataVersion());
+      }
+    }
+  }
+
+  @Override
+  public ServedData served() {
+    return served;
   }
 
   private Attributes lastKnown() throws ErrorCodeException {
@@ -151,7 +181,9 @@ final class VolumeFile implements FileIo {
   public @Nullable PagedBytesRange borrow(
       ReadPatternTracker stream, long offset, int length, Attributes attributes)
       throws ErrorCodeException {
-    return cached == null || isDirty() ? null : cached.borrow(stream, offset, length, attributes);
+    return cached == null || isDirty() || served.isTracked() || served.isResumable()
+        ? null
+        : cached.borrow(stream, offset, length, attributes);
   }
 
   @Override
@@ -169,6 +201,22 @@ final class VolumeFile implements FileIo {
 
   @Override
   public void write(long offset, ByteBuffer src, long failuresSeen) throws IOException {
+    write(offset, src, WriteKind.PLAIN, failuresSeen);
+  }
+
+  @Override
+  public void write(long offset, ByteBuffer src, WriteKind kind, long failuresSeen)
+      throws IOException {
+    write(offset, src, (at, data) -> served.onWritten(at, data, kind), failuresSeen);
+  }
+
+  @Override
+  public void fillHole(long offset, ByteBuffer zeros, long failuresSeen) throws IOException {
+    write(offset, zeros, (at, data) -> RepeatedBytes.ofHole(at, data.remaining()), failuresSeen);
+  }
+
+  private void write(long offset, ByteBuffer src, RepeatedBytes.Finder repeats, long failuresSeen)
+      throws IOException {
     writes.recordBasis();
     long at = offset;
     while (src.hasRemaining()) {
@@ -180,7 +228,7 @@ final class VolumeFile implements FileIo {
             spare.addAll(store.buffer().acquire(1));
           }
           int inPage = (int) Math.min(end - at, DirtyPages.PAGE_BYTES - at % DirtyPages.PAGE_BYTES);
-          at += writePage(at, src, inPage, spare, failuresSeen);
+          at += writePage(at, src, inPage, repeats, spare, failuresSeen);
         }
       } finally {
         store.buffer().release(spare);
@@ -193,7 +241,12 @@ final class VolumeFile implements FileIo {
    * volumes are nearly full.
    */
   private int writePage(
-      long at, ByteBuffer src, int wanted, Deque<BufferPage> spare, long failuresSeen)
+      long at,
+      ByteBuffer src,
+      int wanted,
+      RepeatedBytes.Finder repeats,
+      Deque<BufferPage> spare,
+      long failuresSeen)
       throws IOException {
     int needed = blocksToEarmark(at, wanted);
     int totalNeeded = needed + (src.remaining() - wanted + BLOCK - 1) / BLOCK;
@@ -201,7 +254,7 @@ final class VolumeFile implements FileIo {
     boolean taken = false;
     try {
       int length = blocks < needed ? lengthFor(blocks, at, wanted) : wanted;
-      while (!writes.tryPut(at, src, length, spare, blocks, failuresSeen)) {
+      while (!writes.tryPut(at, src, length, repeats, spare, blocks, failuresSeen)) {
         flush(); // gives the appends their final offsets
       }
       taken = true;
@@ -223,7 +276,10 @@ final class VolumeFile implements FileIo {
     lastAppend = part;
     int start = src.position();
     while (src.hasRemaining()) {
-      appendWhole(offset + src.position() - start, src, part, failuresSeen);
+      int done = src.position() - start;
+      AppendPart rest =
+          part.isShown() ? new AppendPart(part.mayContinue(), part.shownAt() + done) : part;
+      appendWhole(offset + done, src, rest, failuresSeen);
     }
   }
 
@@ -249,7 +305,13 @@ final class VolumeFile implements FileIo {
         length = lengthFor(blocks, at, length);
       }
       writes.append(
-          end, src, length, part.mayContinue() && full == null, spare, blocks, failuresSeen);
+          end,
+          src,
+          length,
+          full == null ? part : new AppendPart(false, part.shownAt()),
+          spare,
+          blocks,
+          failuresSeen);
       blocks = 0;
       if (full != null) {
         throw full;
@@ -388,6 +450,7 @@ final class VolumeFile implements FileIo {
         return action.get();
       }
       Attributes after = setLength(set, action);
+      served.onZeroed(FileSpans.of(set.getLength(), Long.MAX_VALUE), after);
       committed.onOwnChange(after);
       changed();
       return after;
@@ -451,6 +514,7 @@ final class VolumeFile implements FileIo {
         }
         try {
           Attributes after = store.meta().punchHole(inode, first, behind - first, base);
+          served.onZeroed(FileSpans.of(first * BLOCK, behind * BLOCK), after);
           committed.onOwnChange(after);
           changed();
           return Optional.of(after);
@@ -508,5 +572,6 @@ final class VolumeFile implements FileIo {
       cached.blocks.onLastClose();
     }
     writer.close();
+    store.servedFiles().close(inode, served);
   }
 }

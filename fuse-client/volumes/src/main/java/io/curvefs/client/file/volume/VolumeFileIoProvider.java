@@ -117,6 +117,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
             intentKeeper.intents(),
             new OverwriteAnnouncer(meta, scheduler::bootNanos),
             new SharedFiles(scheduler::bootNanos),
+            new ServedFiles(meta, Runtime.getRuntime().maxMemory() / 12),
             this::pool,
             freshness,
             buffer,

@@ -26,6 +26,7 @@ record VolumeIoContext(
     WriteIntents intents,
     OverwriteAnnouncer announcer,
     SharedFiles sharedFiles,
+    ServedFiles servedFiles,
     PoolLookup pools,
     BlockMapTtl freshness,
     DirtyMemoryLimiter buffer,

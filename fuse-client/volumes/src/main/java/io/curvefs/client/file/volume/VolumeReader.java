@@ -58,7 +58,7 @@ final class VolumeReader {
   void read(long offset, ByteBuffer dst, int length, List<CopiedRange> overlay) throws IOException {
     readCommitted(offset, length, new BufferTarget(dst));
     for (CopiedRange copied : overlay) {
-      dst.put(dst.position() + (int) (copied.offset() - offset), copied.bytes());
+      copied.applyTo(dst, dst.position() + (int) (copied.offset() - offset));
     }
     dst.position(dst.position() + length);
   }
@@ -83,8 +83,9 @@ final class VolumeReader {
       ByteBuffer found = ByteBuffer.allocate(range.bytes().length);
       BlockMapCache.FileVersion of =
           readCommitted(range.offset(), found.capacity(), new BufferTarget(found));
-      if (of.length() < range.offset() + found.capacity()
-          || !found.equals(ByteBuffer.wrap(range.bytes()))) {
+      ByteBuffer expected = ByteBuffer.wrap(found.array().clone());
+      range.applyTo(expected, 0);
+      if (of.length() < range.offset() + found.capacity() || !found.equals(expected)) {
         return false;
       }
     }

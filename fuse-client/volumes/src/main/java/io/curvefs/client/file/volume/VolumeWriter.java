@@ -41,17 +41,22 @@ final class VolumeWriter {
    */
   private final NavigableSet<Long> unansweredEnds = new TreeSet<>();
 
-  VolumeWriter(VolumeIoContext store, InodeId inode, BlockMapCache committed, VolumeReader reader) {
+  VolumeWriter(
+      VolumeIoContext store,
+      InodeId inode,
+      BlockMapCache committed,
+      VolumeReader reader,
+      ServedBytes served) {
     this.store = store;
     this.inode = inode;
     this.committed = committed;
     this.reader = reader;
     this.orderingLock = new SchedulerLock(store.scheduler());
     BlockRunMap pending = new BlockRunMap();
-    this.commit = new VolumeBlockCommitter(store, inode, committed, pending);
+    this.commit = new VolumeBlockCommitter(store, inode, committed, pending, served);
     this.writes =
         new UncommittedVolumeWrites(
-            store, inode, committed, pending, commit, this::runBackgroundWriteOut);
+            store, inode, committed, pending, commit, served, this::runBackgroundWriteOut);
   }
 
   UncommittedVolumeWrites writes() {
@@ -124,6 +129,16 @@ final class VolumeWriter {
             writeBuffered(true);
           } while (!commitWritten(backoff));
         });
+  }
+
+  /** See {@link UncommittedVolumeWrites#requireNotOvertaken}. Only the writers get the error. */
+  void dropIfOvertaken() throws ErrorCodeException {
+    orderingLock.lock();
+    try {
+      var unused = writes.dropIfOvertaken();
+    } finally {
+      orderingLock.unlock();
+    }
   }
 
   /** Runs under {@link #orderingLock}. */

@@ -11,6 +11,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.EndWriteIntents;
 import io.curvefs.proto.IntentBasis;
+import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.Reserve;
 import io.curvefs.proto.WriteIntent;
 import io.curvefs.space.BlockRange;
@@ -134,13 +135,21 @@ final class WriteIntents {
     try (Permit permit = new Permit(group)) {
       Intent intent = permit.create();
       VolumeMetadataClient.BlockGrant grant = sender.send(reserve.setIntent(intent.message));
-      of(group).stored(intent, new StoredIntent(grant.session(), false), grant.ranges());
+      of(group)
+          .stored(
+              intent,
+              new StoredIntent(grant.session(), MutateReply.getDefaultInstance()),
+              grant.ranges(),
+              false);
       return grant;
     }
   }
 
-  /** Must precede the return of reserved blocks, because their next owner is their sole writer. */
-  void beforeReturn(int group, List<BlockRange> ranges) {
+  /**
+   * Makes later writes to blocks store a new intent. Must precede the return of reserved blocks,
+   * because their next owner is their sole writer.
+   */
+  void forget(int group, List<BlockRange> ranges) {
     GroupIntents known = groups.get(group);
     if (known != null) {
       known.forget(ranges);
@@ -164,12 +173,14 @@ final class WriteIntents {
       BlockRange range,
       Supplier<List<BlockRange>> nearby,
       InodeId inode,
-      BlockMapCache.FileVersion version)
+      BlockMapCache.FileVersion version,
+      boolean changesParts)
       throws ErrorCodeException {
     IntentBasis basis =
         IntentBasis.newBuilder()
             .setInode(inode.value())
             .setDataVersion(version.dataVersion())
+            .setWholeBlocks(!changesParts)
             .build();
     return permit(group, range, nearby, basis);
   }
@@ -179,11 +190,18 @@ final class WriteIntents {
       throws ErrorCodeException {
     Permit permit = new Permit(group);
     permit.intents = of(group).acquire(range, store::isCurrent);
+    if (basis != null
+        && !basis.getWholeBlocks()
+        && of(group).areOnlyOfWholeBlocks(permit.intents)) {
+      permit.intents.forEach(of(group)::release);
+      permit.intents = List.of();
+    }
     if (permit.intents.isEmpty()) {
       List<BlockRange> ranges = new ArrayList<>(nearby.get());
       ranges.add(range);
       StoredIntent reply = permit.declare(ranges, basis);
-      of(group).stored(permit.intents.get(0), reply, ranges);
+      of(group)
+          .stored(permit.intents.get(0), reply, ranges, basis != null && basis.getWholeBlocks());
     }
     return permit;
   }
@@ -246,9 +264,9 @@ final class WriteIntents {
       }
     }
 
-    /** Whether no other process is the sole writer of these blocks while this permit is open. */
-    boolean isOfSoleWriter() {
-      return intents.stream().noneMatch(of(group)::isShared);
+    /** Whether some of its blocks may be overwritten in place while this permit is open. */
+    boolean allows(Overwrite write, BlockRange blocks) {
+      return intents.stream().allMatch(intent -> of(group).allows(intent, write, blocks));
     }
 
     /** See {@link VolumeDevices#write}. */

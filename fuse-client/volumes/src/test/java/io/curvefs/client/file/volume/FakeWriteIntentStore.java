@@ -10,7 +10,10 @@ import io.curvefs.proto.WriteIntent;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.BlockRangeMap;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
@@ -18,6 +21,8 @@ import java.util.stream.Stream;
 /** The write intents of one Raft group, in memory. */
 final class FakeWriteIntentStore implements WriteIntentStore {
   private final List<WriteIntent> stored = new ArrayList<>();
+  private final Set<WriteIntent> ofWholeBlocks = new HashSet<>();
+  final Set<Long> lostWriters = ConcurrentHashMap.newKeySet();
   volatile SessionId session = new SessionId(1);
   volatile Predicate<IntentBasis> isOutdated = basis -> false;
   volatile boolean isReachable = true;
@@ -37,12 +42,26 @@ final class FakeWriteIntentStore implements WriteIntentStore {
     stored.removeIf(
         one -> one.getWriter() == intent.getWriter() && one.getSlot() == intent.getSlot());
     stored.add(intent);
-    boolean overlaps =
+    List<WriteIntent> others =
         stored.stream()
             .filter(other -> other.getWriter() != intent.getWriter())
-            .flatMap(FakeWriteIntentStore::ranges)
-            .anyMatch(range -> ranges(intent).anyMatch(range::overlaps));
-    return new StoredIntent(session, overlaps || (basis != null && isOutdated.test(basis)));
+            .filter(
+                other -> ranges(other).anyMatch(range -> ranges(intent).anyMatch(range::overlaps)))
+            .toList();
+    List<WriteIntent> live =
+        others.stream().filter(other -> !lostWriters.contains(other.getWriter())).toList();
+    boolean hasLiveRival = !live.isEmpty() || (basis != null && isOutdated.test(basis));
+    if (hasLiveRival || (basis != null && basis.getWholeBlocks())) {
+      ofWholeBlocks.add(intent);
+    }
+    return new StoredIntent(
+        session,
+        hasLiveRival || !others.isEmpty(),
+        hasLiveRival,
+        live.stream()
+            .filter(other -> !ofWholeBlocks.contains(other))
+            .flatMap(other -> other.getRangesList().stream())
+            .toList());
   }
 
   private static Stream<BlockRange> ranges(WriteIntent intent) {

@@ -69,6 +69,21 @@ class SharedBlockTest {
         };
   }
 
+  private static void assertIsOutOfSpace(ThrowingCallable call) {
+    assertThatThrownBy(call)
+        .isInstanceOfSatisfying(
+            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOSPC));
+  }
+
+  private void setLength(VolumeFile file, long length) throws IOException {
+    file.setAttributes(
+        SetAttributes.newBuilder().setLength(length),
+        () -> {
+          on.meta.truncate(INODE, length);
+          return on.meta.attributes(INODE);
+        });
+  }
+
   private String text() throws IOException {
     return new String(on.read(on.open(), 0, 1 << 20), US_ASCII);
   }
@@ -80,13 +95,7 @@ class SharedBlockTest {
     writeAndFlush(on.file, 0, filled(10_000, 1));
     List<BlockRun> blocks = on.meta.blocksOf(INODE);
     writeAndFlush(on.file, 5_000, filled(10, 2));
-    SetAttributes.Builder set = SetAttributes.newBuilder().setLength(9_000);
-    on.file.setAttributes(
-        set,
-        () -> {
-          on.meta.truncate(INODE, set.getLength());
-          return on.meta.attributes(INODE);
-        });
+    setLength(on.file, 9_000);
     appendAndFlush(on.file, "line");
     on.intents.endIdle();
     on.advance(Duration.ofSeconds(5));
@@ -97,6 +106,8 @@ class SharedBlockTest {
 
   @Test
   void a_second_writer_overwrites_whole_blocks_in_place_and_copies_the_others() throws IOException {
+    writeAndFlush(on.file, 0, filled(4 * 4096, 1));
+    on.intents.endIdle();
     writeAndFlush(on.file, 0, filled(4 * 4096, 1));
     BlockRun before = on.meta.blocksOf(INODE).get(0);
     on.device.forget();
@@ -187,16 +198,22 @@ class SharedBlockTest {
         });
     other.flush();
 
-    assertThat(on.device.reads()).hasSize(isAmongThem ? 200 : 0);
+    assertThat(on.device.reads()).hasSize(isAmongThem ? 2 : 0);
     on.assertHolds(expected);
   }
 
   @Test
-  void a_second_writer_can_change_a_part_of_a_block_on_a_full_volume() throws IOException {
+  void only_the_sole_writer_changes_a_part_of_a_block_on_a_full_volume() throws IOException {
     writeAndFlush(on.file, 0, filled(4096, 1));
     on.meta.grow(-200_000);
     on.pool.releaseSpare(true);
-    writeAndFlush(on.openElsewhere(), 0, filled(100, 2));
+    VolumeFile second = on.openElsewhere();
+
+    assertIsOutOfSpace(() -> writeAndFlush(second, 0, filled(100, 2)));
+    on.assertHolds(filled(4096, 1));
+
+    on.intents.endIdle();
+    second.flush();
 
     byte[] expected = filled(4096, 1);
     Arrays.fill(expected, 0, 100, (byte) 2);
@@ -211,14 +228,76 @@ class SharedBlockTest {
     on.meta.grow(-200_000);
     on.pool.releaseSpare(true);
 
-    assertThatThrownBy(second::flush)
-        .isInstanceOfSatisfying(
-            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOSPC));
+    assertIsOutOfSpace(second::flush);
     appendAndFlush(on.file, "two ");
     on.meta.grow(200_000);
     second.flush();
 
     assertThat(text()).isEqualTo("one two three ");
+  }
+
+  @Test
+  void only_the_sole_writer_extends_a_file_with_a_truncation_on_a_full_volume() throws IOException {
+    writeAndFlush(on.file, 0, filled(100, 1));
+    on.meta.grow(-200_000);
+    on.pool.releaseSpare(true);
+    on.device.forget();
+
+    assertIsOutOfSpace(() -> setLength(on.openElsewhere(), 200));
+    assertThat(on.device.writes()).isEmpty();
+
+    setLength(on.file, 200);
+    on.assertHolds(Arrays.copyOf(filled(100, 1), 200));
+  }
+
+  @Test
+  void a_whole_block_is_not_overwritten_under_a_sole_writer_that_may_have_read_it()
+      throws IOException {
+    writeAndFlush(on.file, 0, filled(4096, 1));
+    BlockRun old = on.meta.blocksOf(INODE).get(0);
+    ByteBuffer stale = ByteBuffer.wrap(filled(4096, 1));
+
+    writeAndFlush(on.openElsewhere(), 0, filled(4096, 2));
+    // The sole writer's transfer, with the bytes that it had read around its own.
+    on.devices.write(old.range(), BounceBuffer.of(4096).put(0, stale, 0, 4096), copy -> {});
+
+    on.assertHolds(filled(4096, 2));
+  }
+
+  @Test
+  void a_writer_of_whole_blocks_declares_its_first_part_once() throws IOException {
+    writeAndFlush(on.file, 0, filled(8192, 1));
+    on.intents.endIdle();
+    writeAndFlush(on.file, 0, filled(4096, 2));
+    List<BlockRun> blocks = on.meta.blocksOf(INODE);
+    on.intentStore.requests.set(0);
+
+    for (int at : new int[] {10, 5_000}) {
+      writeAndFlush(on.file, at, filled(10, 3));
+      writeAndFlush(on.file, 0, filled(4096, 2));
+    }
+
+    assertThat(on.intentStore.requests).hasValue(1);
+    assertThat(on.meta.blocksOf(INODE)).isEqualTo(blocks);
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void an_allocation_keeps_what_another_mount_writes_to_the_hole(boolean isBeforeWriteOut)
+      throws IOException {
+    VolumeFile other = on.openElsewhere();
+    on.file.fillHole(0, ByteBuffer.allocate(3 * 4096), 0);
+    if (isBeforeWriteOut) {
+      writeAndFlush(other, 4000, filled(5_000, 2));
+    } else {
+      beforeNextCommit(() -> writeAndFlush(other, 4000, filled(5_000, 2)));
+    }
+
+    on.file.flush();
+
+    byte[] expected = new byte[3 * 4096];
+    Arrays.fill(expected, 4000, 9_000, (byte) 2);
+    on.assertHolds(expected);
   }
 
   // ---- appends ----

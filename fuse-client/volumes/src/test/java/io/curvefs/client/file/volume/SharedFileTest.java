@@ -373,7 +373,8 @@ class SharedFileTest {
             on.store,
             INODE,
             new BlockMapCache(on.meta, INODE, on.freshness, on.nanos::get),
-            new BlockRunMap())
+            new BlockRunMap(),
+            on.store.servedFiles().open(INODE))
         .run(
             new VolumeBlockCommitter.CommitInput(
                 runs,

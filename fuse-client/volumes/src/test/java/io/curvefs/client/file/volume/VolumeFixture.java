@@ -39,6 +39,7 @@ import java.util.function.UnaryOperator;
 final class VolumeFixture implements AutoCloseable {
   static final InodeId INODE = new InodeId(7);
   static final Duration QUARANTINE = Duration.ofSeconds(40);
+  static final int COPIED_BYTES_MAX = 1 << 20;
   private static final long DEVICE_BYTES = 512L << 20;
 
   final FakeVolumeMeta meta = new FakeVolumeMeta(100_000);
@@ -120,6 +121,7 @@ final class VolumeFixture implements AutoCloseable {
         intents,
         new OverwriteAnnouncer(meta, nanos::get),
         new SharedFiles(nanos::get),
+        new ServedFiles(meta, COPIED_BYTES_MAX),
         pools,
         freshness,
         new DirtyMemoryLimiter(pages, 48 << 20, Duration.ofSeconds(200)),

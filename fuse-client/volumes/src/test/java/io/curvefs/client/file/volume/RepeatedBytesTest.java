@@ -1,0 +1,240 @@
+package io.curvefs.client.file.volume;
+
+import static io.curvefs.client.file.volume.VolumeFixture.INODE;
+import static io.curvefs.client.file.volume.VolumeFixture.filled;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.curvefs.client.file.AppendPart;
+import io.curvefs.client.file.WriteKind;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.slice.FileSpans;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Random;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.RepeatedTest;
+import org.junit.jupiter.api.RepetitionInfo;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Writes that repeat what their host was served. The tests play the part of the kernels. */
+@Timeout(120)
+class RepeatedBytesTest {
+  private static final int LENGTH = 40 * 4096;
+
+  private final VolumeFixture on = new VolumeFixture();
+
+  @AfterEach
+  void end() {
+    on.close();
+  }
+
+  private byte[] readPages(VolumeFile file, int offset, int length) throws IOException {
+    ByteBuffer pages = ByteBuffer.allocate(length);
+    file.readPages(
+        file.stream(0), offset, pages, file.withUncommitted(() -> on.meta.attributes(INODE)));
+    return pages.array();
+  }
+
+  private static void writeBack(VolumeFile file, int offset, byte[] pages) throws IOException {
+    file.write(offset, ByteBuffer.wrap(pages), WriteKind.MAPPED, file.failures());
+  }
+
+  private void create(int length) throws IOException {
+    on.write(0, filled(length, 1));
+    on.file.flush();
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void the_only_live_writer_overwrites_its_pages_in_place_without_a_read(boolean followsLostHost)
+      throws IOException {
+    create(LENGTH);
+    on.intentStore.lostWriters.add(1L);
+    VolumeFile file = followsLostHost ? on.openElsewhere() : on.file;
+    file.served().start(false);
+    byte[] pages = readPages(file, 0, LENGTH);
+    List<BlockRun> blocks = on.meta.blocksOf(INODE);
+    on.device.forget();
+
+    for (int round = 0; round < 3; round++) {
+      pages[5_000 * round]++;
+      writeBack(file, 0, pages);
+      file.flush();
+      on.advance(Duration.ofSeconds(3));
+    }
+
+    assertThat(on.device.reads()).isEmpty();
+    assertThat(on.meta.blocksOf(INODE)).isEqualTo(blocks);
+    on.assertHolds(pages);
+  }
+
+  @Test
+  void a_second_writer_merges_adjacent_pages_in_one_transfer() throws IOException {
+    create(LENGTH);
+    VolumeFile other = on.openElsewhere();
+    other.served().start(false);
+    byte[] pages = readPages(other, 0, LENGTH);
+    pages[7]++;
+    on.device.forget();
+
+    writeBack(other, 0, pages);
+    other.flush();
+
+    assertThat(on.device.reads()).hasSize(1);
+    assertThat(on.device.writes()).hasSize(1);
+    on.assertHolds(pages);
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void a_page_whose_copy_was_evicted_fails_only_if_another_mount_has_written_to_it(
+      boolean isSamePage) throws IOException {
+    create(2 * VolumeFixture.COPIED_BYTES_MAX);
+    on.file.served().start(false);
+    byte[] page = Arrays.copyOf(readPages(on.file, 0, 2 * VolumeFixture.COPIED_BYTES_MAX), 4096);
+    page[0]++;
+    writeBack(on.file, 0, page);
+    VolumeFile other = on.openElsewhere();
+    int theirs = isSamePage ? 100 : 4096;
+    other.write(theirs, ByteBuffer.wrap(filled(1, 9)));
+    other.flush();
+
+    long version = on.meta.attributes(INODE).dataVersion();
+    on.file.served().onChangedElsewhere(FileSpans.of(theirs, theirs + 1), version, true);
+
+    if (isSamePage) {
+      assertThatThrownBy(on.file::flush).hasMessageContaining("was dropped");
+    } else {
+      on.file.flush();
+    }
+    byte[] expected = filled(8192, 1);
+    expected[0] = (byte) (isSamePage ? 1 : 2);
+    expected[theirs] = 9;
+    on.assertHolds(expected);
+  }
+
+  @Test
+  void a_mapped_page_does_not_repeat_an_append_that_has_moved() throws IOException {
+    create(10);
+    on.file.served().start(false);
+    byte[] page = Arrays.copyOf(readPages(on.file, 0, 4096), 15);
+    on.file.append(10, ByteBuffer.wrap(filled(5, 3)), new AppendPart(false, 10), 0);
+    VolumeFile other = on.openElsewhere();
+    other.append(10, ByteBuffer.wrap(filled(5, 2)), AppendPart.WHOLE, 0);
+    other.flush();
+    Arrays.fill(page, 10, 15, (byte) 3);
+    page[0] = 9;
+
+    writeBack(on.file, 0, page);
+    on.file.flush();
+
+    on.assertHolds(new byte[] {9, 1, 1, 1, 1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 2, 3, 3, 3, 3, 3});
+  }
+
+  @RepeatedTest(10)
+  void three_mounts_keep_their_own_bytes_of_shared_pages(RepetitionInfo repetition)
+      throws IOException {
+    Random random = new Random(repetition.getCurrentRepetition());
+    create(LENGTH);
+    on.intents.endIdle();
+    byte[] expected = filled(LENGTH, 1);
+    List<VolumeFile> files = List.of(on.file, on.openElsewhere(), on.openElsewhere());
+    byte[][] views = new byte[3][];
+    for (int mount = 0; mount < 3; mount++) {
+      files.get(mount).served().start(false);
+      views[mount] = readPages(files.get(mount), 0, LENGTH);
+    }
+
+    for (int step = 0; step < 80; step++) {
+      int mount = random.nextInt(3);
+      VolumeFile file = files.get(mount);
+      int from = random.nextInt(39) * 4096;
+      int to = from + (1 + random.nextInt((LENGTH - from) / 4096)) * 4096;
+      for (int at = from; at < to; at += 1 + random.nextInt(50)) {
+        if (at % 3 == mount) {
+          expected[at] = views[mount][at] = (byte) random.nextInt(3);
+        }
+      }
+      writeBack(file, from, Arrays.copyOfRange(views[mount], from, to));
+      switch (random.nextInt(4)) {
+        case 0 -> file.flush();
+        case 1 -> views[mount] = readPages(file, 0, LENGTH);
+        case 2 -> on.advance(Duration.ofSeconds(random.nextInt(12)));
+        default -> {}
+      }
+    }
+    for (VolumeFile file : files) {
+      file.flush();
+    }
+
+    on.assertHolds(expected);
+  }
+
+  @RepeatedTest(20)
+  void one_mount_reads_what_it_has_written_whatever_it_repeats(RepetitionInfo repetition)
+      throws IOException {
+    Random random = new Random(repetition.getCurrentRepetition());
+    VolumeFile file = on.file;
+    file.served().start(false);
+    byte[] expected = new byte[0];
+
+    for (int step = 0; step < 80; step++) {
+      int at = random.nextBoolean() ? random.nextInt(LENGTH) : random.nextInt(40) * 4096;
+      byte[] data = new byte[List.of(1, 100, 4096, 8192, 70_000).get(random.nextInt(5))];
+      for (int i = 0; i < data.length; i++) {
+        data[i] = (byte) (random.nextInt(20) / 19);
+      }
+      int action = random.nextInt(10);
+      if (action == 0) {
+        int length = at;
+        file.setAttributes(
+            SetAttributes.newBuilder().setLength(length),
+            () -> {
+              on.meta.truncate(INODE, length);
+              return on.meta.attributes(INODE);
+            });
+        expected = Arrays.copyOf(expected, length);
+      } else if (action == 1) {
+        file.punchHole(at, data.length);
+        Arrays.fill(
+            expected,
+            Math.min(at, expected.length),
+            Math.min(at + data.length, expected.length),
+            (byte) 0);
+      } else if (action == 2) {
+        file.flush();
+      } else if (action == 3) {
+        readPages(file, at / 4096 * 4096, 16 * 4096);
+      } else if (action == 4) {
+        file.served()
+            .onEndsAt(on.meta.attributes(INODE).length(), on.meta.attributes(INODE).dataVersion());
+      } else {
+        if (action == 5) {
+          at = expected.length;
+          file.append(at, ByteBuffer.wrap(data), new AppendPart(false, at), 0);
+        } else {
+          file.write(
+              at,
+              ByteBuffer.wrap(data),
+              List.of(WriteKind.PLAIN, WriteKind.REWRITE, WriteKind.MAPPED).get(random.nextInt(3)),
+              0);
+        }
+        expected = Arrays.copyOf(expected, Math.max(expected.length, at + data.length));
+        System.arraycopy(data, 0, expected, at, data.length);
+      }
+      assertThat(Arrays.mismatch(on.read(file, 0, 4 << 20), expected))
+          .as("step " + step)
+          .isEqualTo(-1);
+    }
+
+    file.flush();
+    on.assertHolds(expected);
+  }
+}
