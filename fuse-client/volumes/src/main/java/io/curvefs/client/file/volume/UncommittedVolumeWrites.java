@@ -2,9 +2,7 @@ package io.curvefs.client.file.volume;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.page.BufferPage;
-import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.client.file.AppendPart;
-import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.DirtyDataRetryPolicy;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.DurabilityListener;
@@ -12,32 +10,26 @@ import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileWriters;
 import io.curvefs.client.file.StrandedWrites;
-import io.curvefs.client.file.UnfinishedAppend;
 import io.curvefs.client.file.volume.VolumeBlockCommitter.CommitInput;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
-import io.curvefs.slice.FileSpans;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
-import java.util.Objects;
-import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The uncommitted data of one file on volumes, in three stages: buffered, being written out, and
- * written to its blocks. The data stays in memory until the commit, because reservations end with
- * their session. Thread-safe.
+ * Moves the uncommitted data of one file on volumes through its {@link DirtyStages}. The data stays
+ * in memory until the commit, because reservations end with their session. Thread-safe.
  *
  * <p>The {@link VolumeWriter} moves data between the stages under its <i>ordering lock</i>, which
  * is taken before this monitor. The monitor is never held during a request or a transfer.
@@ -55,27 +47,19 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   private final BlockMapCache committed;
   private final VolumeBlockCommitter commit;
   private final ServedBytes served;
+  final OvertakingCheck overtaking;
+  final EarmarkedBlocks earmarked;
+  final OpenAppendPart openPart;
 
   @GuardedBy("this")
-  private DirtyPages buffered = new DirtyPages();
-
-  /** Pages of the write-out in flight. Their dirty ranges and data do not change. */
-  @GuardedBy("this")
-  private @Nullable DirtyPages sending;
-
-  /** Number of blocks earmarked for the buffered pages. */
-  @GuardedBy("this")
-  private int earmarked;
+  private final DirtyStages stages;
 
   /** Written but uncommitted blocks. Modified under both locks, read under either. */
   private final BlockRunMap pending;
 
-  /** Data that is written to its blocks but not committed. Guarded like {@link #pending}. */
-  private DirtyPages sent = new DirtyPages();
-
   /**
-   * The base version of the commit of {@link #sent}, if its outcome is unknown. Guarded like {@link
-   * #pending}.
+   * The base version of the commit of the {@link #sent} data, if its outcome is unknown. Guarded
+   * like {@link #pending}.
    */
   private BlockMapCache.@Nullable FileVersion inDoubtBase;
 
@@ -90,15 +74,6 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   @GuardedBy("this")
   private long appendsFrom = NO_APPENDS;
 
-  /** The size of the last append if the rest of its write(2) may follow, and otherwise 0. */
-  @GuardedBy("this")
-  private int openPartBytes;
-
-  final UnfinishedAppend unfinished;
-
-  @GuardedBy("this")
-  private long appendCount;
-
   /** The number of commits that have begun. */
   @GuardedBy("this")
   private long commitCount;
@@ -107,25 +82,12 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   @GuardedBy("this")
   private long sentEnd;
 
-  /**
-   * The pool for new blocks, fixed from the first write to the last close; null until it is known.
-   */
-  private volatile @Nullable ReservedBlockPool pool;
-
   /** Incremented whenever the committed data may change; invalidates read-ahead. */
   @GuardedBy("this")
   private long stamp;
 
   @GuardedBy("this")
-  private Timestamp mtime = Timestamp.getDefaultInstance();
-
-  /** Time of the last write or accompanying attribute change. */
-  @GuardedBy("this")
-  private Timestamp changed = Timestamp.getDefaultInstance();
-
-  /** Deferred attribute changes; non-empty only while there is uncommitted data. */
-  @GuardedBy("this")
-  private final AttributesToCommit attributes = new AttributesToCommit();
+  private final UncommittedAttributes attributes;
 
   /** Whether a commit of the written blocks is in progress. */
   @GuardedBy("this")
@@ -136,21 +98,6 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
 
   @GuardedBy("this")
   private DurabilityListener durability = DurabilityListener.NONE;
-
-  private volatile FileWriters writers = FileWriters.ALIVE;
-
-  /** The session of the oldest uncommitted write. */
-  private volatile int firstSession;
-
-  /** The data version up to which no other mount has followed an uncommitted write. */
-  private volatile long ownVersion;
-
-  /** The data version up to which no other mount has changed the ranges of stranded writes. */
-  private volatile long untouchedVersion;
-
-  /** The session of the first write since the buffer was last empty. */
-  @GuardedBy("this")
-  private int bufferedSession;
 
   /**
    * @param pending an empty map, which {@code commit} also reads
@@ -170,7 +117,12 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     this.pending = pending;
     this.commit = commit;
     this.served = served;
-    this.unfinished = new UnfinishedAppend(store.state(), store.scheduler());
+    this.overtaking = new OvertakingCheck(store.meta(), inode, committed, served);
+    this.earmarked = new EarmarkedBlocks(store.pools(), inode);
+    this.openPart = new OpenAppendPart(store.state(), store.scheduler());
+    this.stages = new DirtyStages(store.buffer());
+    this.attributes = new UncommittedAttributes(store.clock());
+
     this.scheduler =
         new WriteOutScheduler(store.background(), store.nanoTime(), backgroundWriteOut);
   }
@@ -184,12 +136,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     if (writtenEnd == 0) {
       return stamp;
     }
-    sent.copy(offset, length, overlay);
-
-    if (sending != null) {
-      sending.copy(offset, length, overlay);
-    }
-    buffered.copy(offset, length, overlay);
+    stages.copy(offset, length, overlay);
     return -1;
   }
 
@@ -203,53 +150,14 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     int blocks = 0;
     for (BlockRun run : runs) {
       for (long block = run.fileBlock(); run.isHole() && block < run.end(); block++) {
-        boolean known =
-            buffered.touches(block)
-                || (sending != null && sending.touches(block))
-                || pending.covers(block);
-        blocks += known ? 0 : 1;
+        blocks += stages.hasUnsent(block) || pending.covers(block) ? 0 : 1;
       }
     }
     return blocks;
   }
 
-  ReservedBlockPool pool() throws ErrorCodeException {
-    ReservedBlockPool known = pool;
-    if (known != null) {
-      return known;
-    }
-    ReservedBlockPool found = store.pools().of(inode);
-    synchronized (this) {
-      pool = Objects.requireNonNullElse(pool, found);
-      return pool;
-    }
-  }
-
-  /** Releases the earmarked blocks. There can be some only if the pool is known. */
-  @GuardedBy("this")
-  private void unearmark() {
-    ReservedBlockPool known = pool;
-    if (known != null) {
-      known.unearmark(earmarked);
-    }
-    earmarked = 0;
-  }
-
   synchronized void setDurabilityListener(DurabilityListener listener) {
     durability = listener;
-  }
-
-  void setWriters(FileWriters current) {
-    writers = current;
-  }
-
-  /** Call it before each write. */
-  void recordBasis() throws ErrorCodeException {
-    if (!isDirty()) {
-      Attributes known = store.meta().lastSeen(inode);
-      ownVersion = known == null ? committed.version().dataVersion() : known.dataVersion();
-      firstSession = store.meta().latestSession();
-    }
   }
 
   /**
@@ -283,49 +191,12 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     }
   }
 
-  /** Returns whether the data must be dropped, and logs why. */
   private boolean isOvertaken() throws ErrorCodeException {
-    if (!isDirty()) {
-      return false;
-    }
-    if (served.hasUnknownConflict()) {
-      log.warn(
-          "{}: the writes are dropped, because another host has written to the same range, and this mount no longer knows their earlier content",
-          writers.describe(inode));
-      return true;
-    }
-    boolean hasLostSession = firstSession != store.meta().latestSession();
-    if (writers.areDead(hasLostSession)) {
-      boolean isChanged = store.meta().attributes(inode).dataVersion() != ownVersion;
-      if (isChanged) {
-        writers.logDropped(inode);
-      }
-      return isChanged;
-    }
-    List<FileSpan> spans = hasLostSession ? rangesAtFixedOffsets() : List.of();
-    if (spans.isEmpty()) {
-      return false;
-    }
-    StrandedWrites stranded =
-        new StrandedWrites(firstSession, Math.max(ownVersion, untouchedVersion), spans);
-    OptionalLong now = store.meta().versionIfUntouched(inode, stranded);
-    now.ifPresentOrElse(
-        version -> untouchedVersion = version, () -> StrandedWrites.logDropped(inode, writers));
-    return now.isEmpty();
+    return isDirty() && overtaking.isOvertaken(this::rangesAtFixedOffsets);
   }
 
   private synchronized List<FileSpan> rangesAtFixedOffsets() {
-    FileSpans spans = new FileSpans();
-    for (DirtyPages pages : List.of(sent, Objects.requireNonNullElse(sending, sent), buffered)) {
-      for (FileRange range : pages.rangesBefore(appendsFrom)) {
-        spans.add(FileSpans.of(range.offset(), Math.min(range.end(), appendsFrom)));
-      }
-    }
-    return spans.toList();
-  }
-
-  synchronized boolean hasEarmarkedBlocks() {
-    return earmarked > 0;
+    return stages.rangesBefore(appendsFrom);
   }
 
   /**
@@ -369,49 +240,14 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     served.onAppended(at, src.slice(src.position(), length), part.shownAt());
     put(at, src, length, null, spare, blocks);
     appendsFrom = Math.min(appendsFrom, at);
-    appendCount++;
-    endOpenPart();
-    if (part.mayContinue()) {
-      openPartBytes = length;
-      unfinished.onAccepted();
-    }
-  }
-
-  /** Lets write-outs include the last append. */
-  synchronized void endOpenPart() {
-    if (openPartBytes > 0) {
-      openPartBytes = 0;
-      store.scheduler().signalAll(this);
-    }
-  }
-
-  /** Waits until write-outs include all appends so far. */
-  synchronized void awaitOpenPart() throws ErrorCodeException {
-    long before = appendCount;
-    while (appendCount == before && openPartBytes > 0) {
-      if (unfinished.mustWait()) {
-        await(unfinished.nextCheckNanos());
-      } else {
-        endOpenPart();
-      }
-    }
+    openPart.onAppended(length, part.mayContinue());
   }
 
   /** Waits briefly for a commit in flight. */
   synchronized void awaitCommit() throws ErrorCodeException {
     long deadline = store.scheduler().nanoTime() + COMMIT_WAIT_MAX.toNanos();
     while (committing && deadline - store.scheduler().nanoTime() > 0) {
-      await(deadline);
-    }
-  }
-
-  @GuardedBy("this")
-  private void await(long deadline) throws ErrorCodeException {
-    try {
-      store.scheduler().waitOn(this, Math.max(1, deadline - store.scheduler().nanoTime()));
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw new ErrorCodeException(ErrorCode.EINTR);
+      OpenAppendPart.waitUntil(store.scheduler(), this, deadline);
     }
   }
 
@@ -426,13 +262,8 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
 
   /** Whether there are appends that are not at the end of a file of this length. */
   synchronized boolean hasMisplacedAppends(long length) {
-    return appendsFrom != NO_APPENDS && appendsFrom != endWithoutAppends(length);
-  }
-
-  @GuardedBy("this")
-  private long endWithoutAppends(long length) {
-    long end = Math.max(sent.endBefore(appendsFrom), buffered.endBefore(appendsFrom));
-    return Math.max(Math.max(length, end), sending == null ? 0 : sending.endBefore(appendsFrom));
+    return appendsFrom != NO_APPENDS
+        && appendsFrom != Math.max(length, stages.endBefore(appendsFrom));
   }
 
   /**
@@ -442,11 +273,11 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   synchronized void moveAppends(long length) {
     stamp++;
     pending.clear();
-    earmarked += commit.blocks().putBack();
+    earmarked.add(commit.blocks().putBack());
     committed.onWritesRestarted();
     redirty();
-    long to = endWithoutAppends(length);
-    store.buffer().release(buffered.moveTail(appendsFrom, to));
+    long to = Math.max(length, stages.endBefore(appendsFrom));
+    store.buffer().release(stages.buffered().moveTail(appendsFrom, to));
 
     writtenEnd += to - appendsFrom;
     served.onAppendsMoved(to, writtenEnd);
@@ -489,18 +320,17 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     if (writtenEnd == 0) {
       scheduler.onFirstWrite();
     }
-    if (buffered.isEmpty()) {
-      bufferedSession = store.meta().latestSession();
+    if (!stages.hasBuffered()) {
+      overtaking.onFirstBuffered();
     }
     durability.onWritten();
-    buffered.put(at, src, length, repeats, spare);
+    stages.buffered().put(at, src, length, repeats, spare);
     stamp++;
-    earmarked += blocks;
+    earmarked.add(blocks);
     writtenEnd = Math.max(writtenEnd, at + length);
-    changed = store.clock().now();
-    mtime = changed;
+    attributes.onWritten();
     store.buffer().written(this);
-    scheduler.onBuffered(buffered.count());
+    scheduler.onBuffered(stages.buffered().count());
   }
 
   synchronized void backOff() {
@@ -515,7 +345,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
 
   /** See {@link WriteOutScheduler#shouldContinue}. */
   synchronized boolean shouldContinue(boolean succeeded) {
-    return scheduler.shouldContinue(succeeded, buffered.count());
+    return scheduler.shouldContinue(succeeded, stages.buffered().count());
   }
 
   @Override
@@ -524,11 +354,11 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     if (writtenEnd != 0) {
       scheduler.requestCommit(); // only a commit frees pages
     }
-    return (long) (buffered.count() + sent.count()) * DirtyPages.PAGE_BYTES;
+    return (long) (stages.buffered().count() + stages.sent().count()) * DirtyPages.PAGE_BYTES;
   }
 
   synchronized boolean hasBuffered() {
-    return !buffered.isEmpty();
+    return stages.hasBuffered();
   }
 
   /**
@@ -547,24 +377,11 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   synchronized WriteOut beginWriteOut(boolean all) {
     store.buffer().sent(this);
     served.onWriteOut();
-    DirtyPages pages = buffered;
-    buffered = new DirtyPages();
-    long end = writtenEnd;
-    if (openPartBytes > 0 && !unfinished.isRecent()) {
-      endOpenPart();
-    } else if (openPartBytes > 0) { // or another mount's data could come between it and the rest
-      pages.moveTailTo(buffered, writtenEnd - openPartBytes);
-      end = pages.endBefore(Long.MAX_VALUE);
-    }
-    if (!all) {
-      DirtyPages tail = pages.takeShortTail(PageFlusher.PAGES_PER_WRITE);
-      store.buffer().release(tail.mergeNewer(buffered));
-      buffered = tail;
-    }
-    WriteOut batch = new WriteOut(pages, earmarked, end, appendsFrom);
-    earmarked = 0;
-    sending = batch.pages;
-    return batch;
+    int heldBack = openPart.bytesToHoldBack();
+    long end = heldBack == 0 ? writtenEnd : stages.buffered().endBefore(writtenEnd - heldBack);
+    DirtyPages pages =
+        stages.beginWriteOut(heldBack == 0 ? Long.MAX_VALUE : writtenEnd - heldBack, all);
+    return new WriteOut(pages, earmarked.takeAll(), end, appendsFrom);
   }
 
   /**
@@ -572,12 +389,11 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
    */
   synchronized void endWriteOut(
       WriteOut batch, PageFlusher out, boolean written, @Nullable IOException failure) {
-    sending = null;
-    store.buffer().release(sent.mergeNewer(batch.pages));
+    stages.endWriteOut();
     store.buffer().written(this);
-    earmarked += out.earmarked(); // for the tail that was held back
-    if (buffered.isEmpty()) {
-      unearmark();
+    earmarked.add(out.earmarked()); // for the tail that was held back
+    if (!stages.hasBuffered()) {
+      earmarked.release();
     }
     if (written) {
       out.added().forEach(pending::put);
@@ -588,8 +404,8 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   }
 
   /** The caller holds the ordering lock while it uses the pages. */
-  DirtyPages sent() {
-    return sent;
+  synchronized DirtyPages sent() {
+    return stages.sent();
   }
 
   /** The caller holds the ordering lock. */
@@ -632,9 +448,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
    * ordering lock.
    */
   synchronized void redirty() {
-    store.buffer().release(sent.mergeNewer(buffered));
-    buffered = sent;
-    sent = new DirtyPages();
+    stages.redirty();
     sentEnd = 0;
     inDoubtBase = null;
   }
@@ -644,8 +458,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
    * lock.
    */
   synchronized void releaseSent() {
-    store.buffer().release(sent.memory());
-    sent = new DirtyPages();
+    stages.releaseSent();
     inDoubtBase = null;
   }
 
@@ -658,29 +471,26 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     writtenEnd = 0;
     sentEnd = 0;
     appendsFrom = NO_APPENDS;
-    endOpenPart();
-    attributes.clear();
+    openPart.end();
+    attributes.onDropped();
     scheduler.onDropped();
     releaseBlocks();
     releaseSent();
-    unearmark();
+    earmarked.release();
     store.buffer().sent(this);
-    store.buffer().release(buffered.memory());
-    buffered = new DirtyPages();
+    stages.releaseBuffered();
     store.listener().localWritesLost(inode);
   }
 
   synchronized Timestamp lastChange() {
-    return changed;
+    return attributes.get().changed();
   }
 
   /** Records the empty commit of the {@link OverwriteAnnouncer}. */
   synchronized void onAnnounced(long basedOn, Attributes after) {
     committed.advance(after, List.of());
     served.onChangedLocally(after);
-    if (ownVersion == basedOn) {
-      ownVersion = after.dataVersion();
-    }
+    overtaking.onAnnounced(basedOn, after);
     store.listener().changedLocally(inode, after.previousDataVersion(), after.dataVersion());
   }
 
@@ -692,28 +502,28 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   synchronized CommitInput beginCommit() {
     committing = true;
     commitCount++;
+    UncommittedAttributes.Snapshot now = attributes.get();
     return new CommitInput(
         pending.all(),
-        sent,
+        stages.sent(),
         appendsFrom,
         sentEnd,
         // an explicitly set mtime applies only once all data is committed
-        buffered.isEmpty() ? mtime : changed,
-        changed,
-        attributes.get());
+        stages.hasBuffered() ? now.changed() : now.mtime(),
+        now.changed(),
+        now.deferred());
   }
 
   synchronized void onCommitted(CommitInput written, VolumeBlockCommitter.CommitResult done) {
     Attributes after = done.after();
     committed.committed(after, done.added());
-    served.onCommitted(after, buffered.isEmpty());
-    attributes.committed(written.attributes());
-    ownVersion = after.dataVersion();
-    firstSession = buffered.isEmpty() ? store.meta().latestSession() : bufferedSession;
+    served.onCommitted(after, !stages.hasBuffered());
+    attributes.onCommitted(written.attributes());
+    overtaking.onCommitted(after, stages.hasBuffered());
     stamp++;
     pending.clear();
     releaseSent();
-    if (buffered.isEmpty()) {
+    if (!stages.hasBuffered()) {
       store.buffer().sent(this);
     } else {
       store.buffer().written(this);
@@ -723,7 +533,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     fixAppendsBefore(sentEnd);
     sentEnd = 0;
     scheduler.onCommitted();
-    if (buffered.isEmpty()) {
+    if (!stages.hasBuffered()) {
       writtenEnd = 0;
       durability.onDurable();
     }
@@ -749,17 +559,15 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   }
 
   synchronized boolean deferAttributes(SetAttributes.Builder set) {
-    if (committing || (buffered.isEmpty() && writtenEnd == 0)) {
+    if (committing || (!stages.hasBuffered() && writtenEnd == 0)) {
       return false;
     }
-    changed = store.clock().now();
-    mtime = set.hasMtime() ? set.getMtime() : mtime;
-    attributes.add(set.build());
+    attributes.defer(set);
     return true;
   }
 
   synchronized boolean hasAttributes() {
-    return !attributes.isEmpty();
+    return attributes.hasDeferred();
   }
 
   void changed() {
@@ -775,18 +583,14 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
 
   Attributes withUncommitted(FileAttributeView.AttributeSource source) throws ErrorCodeException {
     long end;
-    Timestamp modified;
-    Timestamp lastChange;
-    SetAttributes set;
+    UncommittedAttributes.Snapshot own;
     long appended;
     long commits;
     synchronized (this) {
       appended = committing || inDoubtBase != null ? 0 : appendedBytes();
       commits = commitCount;
       end = writtenEnd;
-      modified = mtime;
-      lastChange = changed;
-      set = attributes.get();
+      own = attributes.get();
     }
     Attributes last = source.get();
     if (appended > 0 && commits == commitCount()) { // so the committed length cannot include them
@@ -794,7 +598,8 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     }
     return end == 0
         ? last
-        : last.withUncommitted(Math.max(last.length(), end), modified, lastChange, set);
+        : last.withUncommitted(
+            Math.max(last.length(), end), own.mtime(), own.changed(), own.deferred());
   }
 
   private synchronized long commitCount() {

@@ -94,7 +94,7 @@ final class VolumeFile implements FileIo {
 
   @Override
   public void setWriters(FileWriters writers) {
-    writes.setWriters(writers);
+    writes.overtaking.setWriters(writers);
   }
 
   @Override
@@ -217,7 +217,7 @@ final class VolumeFile implements FileIo {
 
   private void write(long offset, ByteBuffer src, RepeatedBytes.Finder repeats, long failuresSeen)
       throws IOException {
-    writes.recordBasis();
+    beforeWrite();
     long at = offset;
     while (src.hasRemaining()) {
       int length = Math.min(src.remaining(), WRITE_BYTES_MAX);
@@ -233,6 +233,12 @@ final class VolumeFile implements FileIo {
       } finally {
         store.buffer().release(spare);
       }
+    }
+  }
+
+  private void beforeWrite() throws ErrorCodeException {
+    if (!isDirty()) {
+      writes.overtaking.beforeFirstWrite();
     }
   }
 
@@ -261,7 +267,7 @@ final class VolumeFile implements FileIo {
       return length;
     } finally {
       if (!taken && blocks > 0) {
-        writes.pool().unearmark(blocks);
+        writes.earmarked.pool().unearmark(blocks);
       }
     }
   }
@@ -272,7 +278,7 @@ final class VolumeFile implements FileIo {
     if (writes.appendedBytes() >= SHARED_APPEND_BYTES && store.sharedFiles().contains(inode)) {
       writer.flush(); // leaves out an open part, which this one may continue
     }
-    writes.recordBasis();
+    beforeWrite();
     lastAppend = part;
     int start = src.position();
     while (src.hasRemaining()) {
@@ -319,19 +325,19 @@ final class VolumeFile implements FileIo {
     } finally {
       store.buffer().release(spare);
       if (blocks > 0) {
-        writes.pool().unearmark(blocks);
+        writes.earmarked.pool().unearmark(blocks);
       }
     }
   }
 
   @Override
   public void setAppending(boolean isAppending) {
-    writes.unfinished.setAppending(isAppending);
+    writes.openPart.setAppending(isAppending);
   }
 
   @Override
   public void onWritesReturned() {
-    writes.endOpenPart();
+    writes.openPart.end();
   }
 
   @Override
@@ -381,11 +387,11 @@ final class VolumeFile implements FileIo {
    */
   private int earmark(int blocks, int totalNeeded, long fileBlock) throws IOException {
     long behind = addressBefore(fileBlock);
-    ReservedBlockPool pool = writes.pool();
+    ReservedBlockPool pool = writes.earmarked.pool();
     try {
       return pool.earmark(inode, blocks, totalNeeded, behind, fileBlock);
     } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.ENOSPC || !writes.hasEarmarkedBlocks()) {
+      if (e.errorCode() != ErrorCode.ENOSPC || writes.earmarked.isEmpty()) {
         throw e;
       }
       writer.writeOut(true); // more blocks may have been earmarked than were needed
@@ -421,7 +427,7 @@ final class VolumeFile implements FileIo {
 
   @Override
   public void flush() throws IOException {
-    writes.awaitOpenPart();
+    writes.openPart.awaitEnd();
     writer.flush();
   }
 

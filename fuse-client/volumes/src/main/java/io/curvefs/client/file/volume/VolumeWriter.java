@@ -246,7 +246,7 @@ final class VolumeWriter {
     if (!writes.hasBuffered()) {
       return;
     }
-    ReservedBlockPool from = writes.pool();
+    ReservedBlockPool from = writes.earmarked.pool();
     UncommittedVolumeWrites.WriteOut batch = writes.beginWriteOut(all);
     int count = batch.pages().count();
     store.buffer().sending(count);
@@ -283,7 +283,7 @@ final class VolumeWriter {
     IOException failure = null;
     try {
       VolumeBlockCommitter.CommitResult done =
-          commit.run(written, writes.pool(), () -> onConflict(backoff));
+          commit.run(written, writes.earmarked.pool(), () -> onConflict(backoff));
       if (done != null) {
         writes.onCommitted(written, done);
         unansweredEnds.clear();
@@ -310,7 +310,7 @@ final class VolumeWriter {
    */
   long zeroPastEof(BlockMapCache.FileVersion now) throws IOException {
     store.meta().requireLocks(inode);
-    return commit.zeroPastEof(now, writes.pool());
+    return commit.zeroPastEof(now, writes.earmarked.pool());
   }
 
   /** Drops uncommitted data after the last handle is closed. Does not wait for transfers. */
