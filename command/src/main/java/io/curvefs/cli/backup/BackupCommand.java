@@ -61,7 +61,7 @@ public final class BackupCommand extends MetaServerRequestCommand {
     try (AtomicFileReplacement whole = new AtomicFileReplacement(file)) {
       BackupSummary saved;
       try (AdminClient client = connect()) {
-        saved = backUp(client, fileSystemsInBuckets(client), whole);
+        saved = backUp(client, ownedFileSystems(client), whole);
       }
       printSummary(whole.target(), saved);
       if (CompressionFormat.ofName(file).isPresent()) {
@@ -71,10 +71,10 @@ public final class BackupCommand extends MetaServerRequestCommand {
     }
   }
 
-  private static List<FileSystem> fileSystemsInBuckets(AdminClient client) throws IOException {
+  private static List<FileSystem> ownedFileSystems(AdminClient client) throws IOException {
     return client.fileSystems("", AdminClient.DEFAULT_TIMEOUT).stream()
         .map(FileSystemStatus::getFileSystem)
-        .filter(one -> !one.hasVolumeStorage() && UnownedBucketMarker.of(one) == null)
+        .filter(one -> UnownedBucketMarker.of(one) == null)
         .toList();
   }
 

@@ -3,6 +3,7 @@ package io.curvefs.cli.check;
 import io.curvefs.admin.check.FsckReport;
 import io.curvefs.admin.check.GroupSpaceCheckResult;
 import io.curvefs.admin.check.ObjectIntegrityReport;
+import io.curvefs.admin.check.RestoredBlocksCheck;
 import io.curvefs.admin.inspect.SessionlessFileSystemReader;
 import io.curvefs.admin.sort.SortSpace;
 import io.curvefs.admin.support.AdminClient;
@@ -26,8 +27,8 @@ import picocli.CommandLine.Option;
           + " object that a file references must exist with the right length, and every imported"
           + " object must still be the version that was imported.",
       "On volumes, every allocated block must belong to exactly one file, reservation"
-          + " or quarantine, and every block of a file must be allocated.",
-      "The check is read-only and can run while the file system is in use. Exits with"
+          + " or quarantine, and every block of a file must be allocated. After a restore or rebuild, it also names the files whose blocks may have been reused.",
+      "The check changes no file and can run while the file system is in use. Exits with"
           + " 1 if it finds a problem."
     })
 public final class FsckCommand extends FileSystemArgumentCommand {
@@ -41,6 +42,12 @@ public final class FsckCommand extends FileSystemArgumentCommand {
               + " byte of every imported object.")
   private boolean read;
 
+  @Option(
+      names = "--accept-reused",
+      description =
+          "On volumes, make the restored files readable whose blocks may have been reused. They can contain zeros or the data of other files.")
+  private boolean acceptReused;
+
   @Mixin private TempDirOption temporary;
 
   @Override
@@ -50,6 +57,12 @@ public final class FsckCommand extends FileSystemArgumentCommand {
     try (AdminClient client = connect()) {
       SessionlessFileSystemReader asked = new SessionlessFileSystemReader(client, name);
       if (!asked.routing().getFileSystem().hasVolumeStorage()) {
+        if (acceptReused) {
+          throw new IOException(
+              "file system '"
+                  + name
+                  + "' is in a bucket, whose objects are never reused: omit --accept-reused");
+        }
         return printReport(ObjectIntegrityReport.of(asked, read, space));
       }
       if (read) {
@@ -59,6 +72,16 @@ public final class FsckCommand extends FileSystemArgumentCommand {
                 + "' is on volumes, whose blocks have no checksums: omit --read");
       }
       report = FsckReport.of(client, name);
+      if (acceptReused && !report.lostFiles().isEmpty()) {
+        new RestoredBlocksCheck(client, asked.routing().getFileSystem()).acceptLost();
+        report
+            .lostFiles()
+            .forEach(
+                file ->
+                    System.err.println(
+                        "curvefs: warning: " + file + " is readable now, but may have other data"));
+        report = FsckReport.of(client, name);
+      }
     }
     List<String> problems = report.problems();
     if (json) {

@@ -76,6 +76,7 @@ public record RequestAuthorizer(
       case GET_DISCARDS -> true; // takes freed blocks, and releases them for reuse
       case AWAIT_MAPPED_RECALL, AWAIT_UPLOAD_REQUESTS -> true; // only writers have recalls or marks
       case FENCE_SLICES, QUEUE_LEAKED_OBJECTS -> true;
+      case RECORD_REUSE -> true; // vouches for writes to the volumes
       case VIEW -> true; // can release the view of a running snapshot
       case LOOKUP,
           GET_INODES,
@@ -90,6 +91,7 @@ public record RequestAuthorizer(
           GET_SPACE,
           CHECK_SPACE,
           GET_HELD_SPACE,
+          COMPARE_REUSE,
           LIST_TRASH,
           GET_LOCKS,
           GET_QUOTAS,

@@ -130,7 +130,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
     this.blockGroups = blockGroups;
     this.loans = loans;
     this.nanoTime = nanoTime;
-    this.quarantineReleaser = new QuarantineReleaser(nanoTime);
+    this.quarantineReleaser = new QuarantineReleaser(nanoTime, holds);
     this.trash = new TrashExpiry(scheduler, others, clockBounds, nanoTime);
     this.scheduler = scheduler;
   }
@@ -228,6 +228,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
     for (FileSystem fileSystem : fileSystems.get().values()) {
       if (fileSystem.hasVolumeStorage()) {
         int id = fileSystem.getId();
+        attempt(group, new LostBlockMarker(group, leadership, fileSystem)::run);
         attempt(group, () -> repeat(() -> deletedFileReclaimer.free(group, leadership, id)));
         if (isInUse.test(id) && HoldStates.salvage(fileSystem.getHolds()).isEmpty()) {
           attempt(

@@ -6,6 +6,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.state.BlockRangeProtoConverter;
+import io.curvefs.metaserver.state.ReuseRows;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.metaserver.state.WriteIntentRows;
 import io.curvefs.metaserver.store.RowKeys;
@@ -15,11 +16,9 @@ import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.ReleaseQuarantine;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.BlockRangeMap;
-import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
@@ -27,10 +26,11 @@ import java.util.Map;
 import java.util.function.LongSupplier;
 
 /**
- * Releases blocks whose quarantine has expired, and withholds those that have a write intent until
- * it ends. The time is measured on this server's monotonic clock, by sampling the applied index in
- * each round, so no client's or server's wall clock matters. A new leader restarts the measurement,
- * which only lengthens the quarantine. Single-threaded.
+ * Releases blocks whose quarantine has expired and that pass the {@link ReleaseGate}, and withholds
+ * those that have a write intent until it ends. The time is measured on this server's monotonic
+ * clock, by sampling the applied index in each round, so no client's or server's wall clock
+ * matters. A new leader restarts the measurement, which only lengthens the quarantine.
+ * Single-threaded.
  */
 final class QuarantineReleaser {
   /** Added to the file system's quarantine to cover in-flight requests and device writes. */
@@ -48,6 +48,7 @@ final class QuarantineReleaser {
   private static final int SAMPLES_MAX = 4096;
 
   private final LongSupplier nanoTime;
+  private final HoldReader holds;
   private final Map<RaftGroupId, TermSamples> samplesByGroup = new HashMap<>();
 
   /** Records that entries up to an index had been applied by a given time. */
@@ -57,18 +58,24 @@ final class QuarantineReleaser {
     final LeaderState leadership;
     Deque<AppliedIndexSample> samples = new ArrayDeque<>();
 
-    /** By file system, the key up to which all rows are released. New rows have greater keys. */
+    /**
+     * By file system, the key up to which all rows are released or passed over. New rows have
+     * greater keys.
+     */
     final Map<Integer, byte[]> releasedUpTo = new HashMap<>();
 
     /** By file system, the key after which the check of the withheld rows continues. */
     final Map<Integer, byte[]> withheldCheckedUpTo = new HashMap<>();
+
+    final Map<Integer, ReleaseGate> gates = new HashMap<>();
 
     TermSamples(LeaderState leadership) {
       this.leadership = leadership;
     }
   }
 
-  QuarantineReleaser(LongSupplier nanoTime) {
+  QuarantineReleaser(LongSupplier nanoTime, HoldReader holds) {
+    this.holds = holds;
     this.nanoTime = nanoTime;
   }
 
@@ -80,8 +87,7 @@ final class QuarantineReleaser {
       samplesByGroup.put(group.id(), watch);
     }
     AppliedIndexSample last = watch.samples.peekLast();
-    byte[] stored = group.rows().get(RowKeys.appliedIndex());
-    long index = stored == null ? 0 : ByteBuffer.wrap(stored).getLong();
+    long index = ReuseRows.appliedIndex(group.rows());
     // Read the clock after the rows, so that the index was applied by this time.
     long now = nanoTime.getAsLong();
     if (last != null && (last.index == index || now - last.nanos < SAMPLE_INTERVAL.toNanos())) {
@@ -127,31 +133,49 @@ final class QuarantineReleaser {
       }
     }
     int id = fileSystem.getId();
+    ReleaseGate gate =
+        watch.gates.computeIfAbsent(id, absent -> new ReleaseGate(group, leadership, holds));
+    if (gate.refresh(fileSystem, expiredIndex)) {
+      watch.releasedUpTo.remove(id);
+    }
     byte[] after = watch.releasedUpTo.getOrDefault(id, RowKeys.quarantine(id, 1, 0));
     List<Row> some = group.rows().scan(RowKeys.quarantine(id), after, ROWS_PER_STEP);
     List<Row> due = new ArrayList<>();
+    List<ReleaseGate.Verdict> verdicts = new ArrayList<>();
     long blocks = 0;
     for (Row row : some) {
-      BlockRange range = VolumeSpaceRows.blocksOf(row);
-      if (blocks < BLOCKS_PER_STEP
-          && RowKeys.quarantineNumberOf(row.key()) <= expiredIndex
-          && leadership
-              .discards()
-              .mayRelease(id, ByteString.copyFrom(row.key()), range, quarantine)) {
-        due.add(row);
-        blocks += range.count();
+      if (blocks >= BLOCKS_PER_STEP || RowKeys.quarantineNumberOf(row.key()) > expiredIndex) {
+        break;
       }
+      BlockRange range = VolumeSpaceRows.blocksOf(row);
+      ReleaseGate.Verdict verdict = gate.judge(fileSystem, row);
+      if (verdict == ReleaseGate.Verdict.RELEASE) {
+        if (leadership
+            .discards()
+            .mayRelease(id, ByteString.copyFrom(row.key()), range, quarantine)) {
+          due.add(row);
+          blocks += range.count();
+        } else {
+          verdict = ReleaseGate.Verdict.WAIT;
+        }
+      }
+      verdicts.add(verdict);
     }
     List<Row> withheld = nextWithheld(group, watch, id);
-    if (due.isEmpty() && withheld.isEmpty()) {
-      return false;
-    }
     // Read last: a writer whose intent arrives later finds that its right to the blocks has
     // expired.
-    BlockRangeMap<Boolean> intents = WriteIntentRows.blocks(group.rows(), id);
+    BlockRangeMap<Boolean> intents =
+        verdicts.stream().allMatch(ReleaseGate.Verdict.WAIT::equals) && withheld.isEmpty()
+            ? new BlockRangeMap<>()
+            : WriteIntentRows.blocks(group.rows(), id);
     propose(group, leadership, id, due, intents);
-    for (int i = 0; i < due.size() && Arrays.equals(due.get(i).key(), some.get(i).key()); i++) {
-      watch.releasedUpTo.put(id, due.get(i).key());
+    due.forEach(row -> gate.onReleased(fileSystem, row));
+    int passed = 0;
+    while (passed < verdicts.size() && verdicts.get(passed) != ReleaseGate.Verdict.WAIT) {
+      if (verdicts.get(passed) == ReleaseGate.Verdict.HELD) {
+        gate.countHeld(fileSystem, some.get(passed), intents);
+      }
+      watch.releasedUpTo.put(id, some.get(passed++).key());
     }
     withheld.removeIf(
         row -> {
@@ -159,7 +183,7 @@ final class QuarantineReleaser {
           return intents.countWithin(range) == range.count();
         });
     propose(group, leadership, id, withheld, intents);
-    return isFullStep(due) || isFullStep(withheld);
+    return passed == ROWS_PER_STEP || isFullStep(due) || isFullStep(withheld);
   }
 
   private static List<Row> nextWithheld(

@@ -24,7 +24,6 @@ import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.runtime.time.Scheduler;
-import io.curvefs.runtime.time.WallClock;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
@@ -53,7 +52,7 @@ public final class LeaderState {
 
   private final RaftGroupId group;
   private final long term;
-  private final WallClock clock;
+  private final Scheduler clock;
   private final Map<Integer, Integer> versionEpochs = new ConcurrentHashMap<>();
   private final InodeAllocator inodes;
   private final SessionOpenInodeTracker opens;
@@ -85,6 +84,8 @@ public final class LeaderState {
   private final RecentAppends appends;
   private final WriteIntentIndex intents;
   private final BlockDiscardDispatcher discards;
+  private final BackupHeldSpace backupSpace = new BackupHeldSpace();
+  private final Map<Integer, ReuseRecordDispatcher> reuse = new ConcurrentHashMap<>();
   private final AtomicLong transactionNumbers = new AtomicLong();
 
   private final CompactionBacklog compactions = new CompactionBacklog();
@@ -328,6 +329,18 @@ public final class LeaderState {
   /** Blocks whose quarantine has expired and that are being discarded. */
   public BlockDiscardDispatcher discards() {
     return discards;
+  }
+
+  public BackupHeldSpace backupSpace() {
+    return backupSpace;
+  }
+
+  public ReuseRecordDispatcher reuse(int fileSystem) {
+    ReuseRecordDispatcher known = reuse.get(fileSystem);
+    return known != null
+        ? known
+        : reuse.computeIfAbsent(
+            fileSystem, absent -> new ReuseRecordDispatcher(term, clock::nanoTime));
   }
 
   public WriteIntentIndex intents() {

@@ -179,6 +179,11 @@ public final class MetadataRaftGroup {
     return formatVersion.getAsInt();
   }
 
+  /** Whether released volume blocks are recorded, and restored files compared with the records. */
+  public boolean recordsReuse() {
+    return formatVersion.getAsInt() > FormatVersion.PREVIOUS;
+  }
+
   /** Whether the holders of removed files may be written to the rows. */
   public boolean storesHolders() {
     return formatVersion.getAsInt() > FormatVersion.PREVIOUS;

@@ -5,10 +5,13 @@ import io.curvefs.id.SliceId;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.BackupReferences;
+import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.GroupIndex;
+import io.curvefs.space.BlockSpans;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
@@ -16,10 +19,16 @@ import java.util.TreeMap;
 
 /**
  * Tests whether a backup may refer to a slice, without false negatives. Each writer's slice ids
- * ascend, so the highest referenced one separates the backup's slices from those written later. Not
- * thread-safe.
+ * ascend, so the highest referenced one separates the backup's slices from those written later.
+ * Also collects the volume blocks of the backup. Not thread-safe.
  */
 public final class BackupSliceFilter {
+  /** About 100 KiB in the coordinator's log. */
+  private static final int SPANS_MAX = 1 << 14;
+
+  private static final int SPANS_COLLECTED_MAX = 1 << 19;
+
+  private List<BlockSpans.Span> blocks = new ArrayList<>();
   private final int nextSession;
   private final Map<Long, Long> highestByWriter = new TreeMap<>();
   private final Map<Integer, Long> appliedByGroup = new TreeMap<>();
@@ -51,7 +60,16 @@ public final class BackupSliceFilter {
     if (Arrays.equals(row.key(), RowKeys.appliedIndex())) {
       appliedByGroup.put(group, ByteBuffer.wrap(row.value()).getLong());
     } else {
-      row.parse(Chunk.parser()).getExtentsList().forEach(this::add);
+      Chunk chunk = row.parse(Chunk.parser());
+      chunk.getExtentsList().forEach(this::add);
+      chunk.getBlocksList().forEach(this::add);
+    }
+  }
+
+  private void add(BlockExtent extent) {
+    blocks.add(new BlockSpans.Span(extent.getAddress(), extent.getAddress() + extent.getCount()));
+    if (blocks.size() == SPANS_COLLECTED_MAX) {
+      blocks = new ArrayList<>(BlockSpans.of(blocks).coarsened(SPANS_COLLECTED_MAX / 4).spans());
     }
   }
 
@@ -78,6 +96,7 @@ public final class BackupSliceFilter {
     BackupReferences.Builder stored =
         BackupReferences.newBuilder()
             .setNextSession(nextSession)
+            .addAllBlockBounds(BlockSpans.of(blocks).coarsened(SPANS_MAX).toDeltas())
             .addAllHighestSlices(highestByWriter.values());
     appliedByGroup.forEach(
         (group, index) ->

@@ -54,7 +54,13 @@ final class CommitBlocksOperation {
       requireMovable(commit, id, context);
     }
     return MutationPlan.of(
-        id, Effect.newBuilder().setCommitBlocks(commit.toBuilder().clearWritten().clearWidened()));
+        id,
+        Effect.newBuilder()
+            .setCommitBlocks(
+                commit.toBuilder()
+                    .clearWritten()
+                    .clearWidened()
+                    .setStampsChunks(context.recordsReuse())));
   }
 
   private static void requireMovable(

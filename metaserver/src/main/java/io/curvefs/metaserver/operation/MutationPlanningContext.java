@@ -93,6 +93,11 @@ public interface MutationPlanningContext {
   /** Whether the requesting session has reserved all of the blocks. */
   boolean isReserved(BlockRange range);
 
+  /** Whether the cluster's format version has reuse records. */
+  default boolean recordsReuse() {
+    return false;
+  }
+
   /** Whether any session may have the inode open. The inode must be in this group. */
   boolean mayBeOpen(InodeId id);
 

@@ -320,6 +320,7 @@ record MutationService(
 
     private ErrorCodeException noSpaceError(
         LeaderState leadership, VolumePool pool, int blocks, BorrowResult supplied) {
+      leadership.backupSpace().requestRelease(pool);
       if (supplied == BorrowResult.SOON) {
         return new ErrorCodeException(ErrorCode.SPACE_QUARANTINED);
       }

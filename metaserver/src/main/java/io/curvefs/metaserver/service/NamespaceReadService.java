@@ -44,6 +44,7 @@ import io.curvefs.proto.Watch;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.space.VolumeLayout;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -95,6 +96,17 @@ record NamespaceReadService(
     if (leadership == null) {
       return CompletableFuture.failedFuture(new NotLeaderException(null));
     }
+    if (!LostBlockFilter.concerns(request)) {
+      return handle(group, leadership, request, deadline);
+    }
+    LostBlockFilter filter =
+        LostBlockFilter.before(group, leadership, request.getTarget().getFileSystem());
+    return handle(group, leadership, request, deadline)
+        .thenCompose(reply -> filter.apply(request, reply));
+  }
+
+  private CompletableFuture<ReadReply> handle(
+      MetadataRaftGroup group, LeaderState leadership, ReadRequest request, Deadline deadline) {
     if (request.hasOpen()) {
       group.foreground().record();
       return open(group, leadership, request, deadline);
@@ -112,6 +124,8 @@ record NamespaceReadService(
     if (request.hasGetSpace()
         || request.hasCheckSpace()
         || request.hasGetDiscards()
+        || request.hasCompareReuse()
+        || request.hasRecordReuse()
         || request.hasGetHeldSpace()) {
       return space.handle(group, leadership, request);
     }
@@ -258,7 +272,7 @@ record NamespaceReadService(
             ? ReadReply.getDefaultInstance()
             : ReadReply.newBuilder().setInlineBlock(block).build();
       }
-      case GET_USAGE -> usage(group, fileSystem, request.getGetUsage());
+      case GET_USAGE -> usage(group, leadership, fileSystem, request.getGetUsage());
       case LIST_TRASH -> {
         try (RowSnapshot rows = group.raft().freezeRows()) {
           yield new TrashRowReader(rows, fileSystem).list(request.getListTrash(), ENTRIES_MAX);
@@ -284,6 +298,8 @@ record NamespaceReadService(
           GET_DISCARDS,
           FENCE_SLICES,
           QUEUE_LEAKED_OBJECTS,
+          COMPARE_REUSE,
+          RECORD_REUSE,
           GET_LOST_REPLY,
           AWAIT_MAPPED_RECALL,
           AWAIT_UPLOADS,
@@ -329,6 +345,8 @@ record NamespaceReadService(
           GET_DISCARDS,
           FENCE_SLICES,
           QUEUE_LEAKED_OBJECTS,
+          COMPARE_REUSE,
+          RECORD_REUSE,
           GET_LOST_REPLY,
           AWAIT_MAPPED_RECALL,
           AWAIT_UPLOADS,
@@ -429,7 +447,8 @@ record NamespaceReadService(
     return reply.setIdsProcessed(lookedAt).build();
   }
 
-  private static ReadReply usage(MetadataRaftGroup group, int fileSystem, GetUsage request) {
+  private static ReadReply usage(
+      MetadataRaftGroup group, LeaderState leadership, int fileSystem, GetUsage request) {
     ReadReply.Builder reply = ReadReply.newBuilder();
     if (request.getPending()) {
       long now = group.clockBounds().latestMillis();
@@ -453,7 +472,9 @@ record NamespaceReadService(
           .addAllTrashedBytes(partition.getTrashedBytesList());
     }
     return reply
-        .setHeldBytes(RetainedObjects.bytes(group.rows(), HoldKeys.retainedBytes(fileSystem)))
+        .setHeldBytes(
+            RetainedObjects.bytes(group.rows(), HoldKeys.retainedBytes(fileSystem))
+                + leadership.backupSpace().blocks(fileSystem) * VolumeLayout.BLOCK_BYTES)
         .build();
   }
 

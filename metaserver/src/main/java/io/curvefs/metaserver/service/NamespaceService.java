@@ -56,7 +56,7 @@ public final class NamespaceService {
         new NamespaceReadService(
             new DirectoryPageReader(transactions.scheduler()),
             admission,
-            new SpaceQueryService(readers, checkers),
+            new SpaceQueryService(placement, readers, checkers),
             new PendingWriteService(liveSessions, readers, timer),
             readers,
             timer);

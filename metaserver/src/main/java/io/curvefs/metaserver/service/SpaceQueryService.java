@@ -3,11 +3,16 @@ package io.curvefs.metaserver.service;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.group.PartitionPlacement;
+import io.curvefs.metaserver.group.ReuseRecordDispatcher;
 import io.curvefs.metaserver.space.VolumePool;
+import io.curvefs.metaserver.state.ReuseRows;
 import io.curvefs.metaserver.state.SpaceAudit;
 import io.curvefs.metaserver.state.SpaceTotals;
 import io.curvefs.metaserver.state.TrashRowReader;
@@ -18,16 +23,22 @@ import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.BlockGroupUsage;
 import io.curvefs.proto.Discards;
+import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GetDiscards;
 import io.curvefs.proto.GetSpace;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.SpaceUsage;
+import io.curvefs.proto.SyncReuseReply;
+import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.space.ReuseSlot;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.allocator.Bitmap;
+import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -40,6 +51,7 @@ final class SpaceQueryService {
   /** Maximum number of block groups per response. Each has a 4 KiB bitmap. */
   static final int BLOCK_GROUPS_MAX = 1024;
 
+  private final PartitionPlacement placement;
   private final Executor readers;
   private final Executor checkers;
 
@@ -55,7 +67,8 @@ final class SpaceQueryService {
    * @param readers the executor for large reads
    * @param checkers the executor for scans of all rows of a file system
    */
-  SpaceQueryService(Executor readers, Executor checkers) {
+  SpaceQueryService(PartitionPlacement placement, Executor readers, Executor checkers) {
+    this.placement = placement;
     this.readers = readers;
     this.checkers = checkers;
   }
@@ -69,6 +82,11 @@ final class SpaceQueryService {
     }
     if (request.hasGetDiscards()) {
       return discards(group, leadership, request);
+    }
+    if (request.hasCompareReuse() || request.hasRecordReuse()) {
+      return group
+          .barrier(leadership)
+          .thenComposeAsync(passed -> syncReuse(group, leadership, request), readers);
     }
     if (request.hasGetHeldSpace()) {
       return group
@@ -97,6 +115,35 @@ final class SpaceQueryService {
             readers);
   }
 
+  private CompletableFuture<ReadReply> syncReuse(
+      MetadataRaftGroup group, LeaderState leadership, ReadRequest request) {
+    FileSystem fileSystem;
+    try {
+      fileSystem = placement.fileSystem(request.getTarget().getFileSystem());
+    } catch (ErrorCodeException e) {
+      return RpcErrors.failed(e);
+    }
+    if (!group.recordsReuse()) {
+      return RpcErrors.failedWith(ErrorCode.BUSY, "the format version is still being raised");
+    }
+    Optional<ReuseSlot> slot =
+        ReuseSlot.of(fileSystem.getPartitionGroupsList(), group.id().value());
+    if (slot.isEmpty()) {
+      return CompletableFuture.completedFuture(ReadReply.getDefaultInstance());
+    }
+    ReuseRecordDispatcher.Turn turn =
+        new ReuseRecordDispatcher.Turn(
+            request.hasRecordReuse()
+                ? request.getRecordReuse()
+                : request.getCompareReuse().toBuilder().clearAcceptLost().build(),
+            request.hasRecordReuse() ? request.getTarget().getSession() : 0,
+            slot.get(),
+            Duration.ofSeconds(fileSystem.getVolumeStorage().getQuarantineSeconds()));
+    SyncReuseReply reply =
+        leadership.reuse(fileSystem.getId()).sync(turn, group.rows(), fileSystem.getId());
+    return CompletableFuture.completedFuture(ReadReply.newBuilder().setReuse(reply).build());
+  }
+
   /**
    * Hands out blocks to discard, after a read barrier: a deposed leader that does not know it yet
    * must not hand out any.
@@ -115,8 +162,12 @@ final class SpaceQueryService {
                   Discards.newBuilder()
                       .addAllAssigned(
                           leadership.discards().handOut(fileSystem, session, get.getRangesMax()));
-              discards.setHasQuarantined(
-                  SpaceTotals.of(group.rows(), fileSystem).hasExpiringQuarantine());
+              SpaceTotals totals = SpaceTotals.of(group.rows(), fileSystem);
+              discards
+                  .setHasQuarantined(
+                      totals.quarantined()
+                          > totals.withheld() + leadership.backupSpace().blocks(fileSystem))
+                  .setNeedsRecord(leadership.reuse(fileSystem).onPoll(get.getRecordsReuse()));
               return ReadReply.newBuilder().setDiscards(discards).build();
             },
             readers);
@@ -136,7 +187,12 @@ final class SpaceQueryService {
                 passed -> {
                   try (RowSnapshot rows = group.raft().freezeRows()) {
                     return ReadReply.newBuilder()
-                        .setSpaceCheck(SpaceAudit.check(rows, id.fileSystem))
+                        .setSpaceCheck(
+                            SpaceAudit.check(rows, id.fileSystem).toBuilder()
+                                .addAllUncomparedVolumes(
+                                    group.recordsReuse()
+                                        ? ReuseRows.uncompared(rows, id.fileSystem)
+                                        : List.of()))
                         .build();
                   }
                 },
@@ -158,6 +214,11 @@ final class SpaceQueryService {
                 add(pool(pools, volume.poolSet()), totals);
               }
             });
+    pools.forEach(
+        (name, pool) -> {
+          long held = leadership.backupSpace().available(new VolumePool(fileSystem, name));
+          pool.setQuarantined(Math.max(0, pool.getQuarantined() - held)); // free when it is needed
+        });
     return reply(rows, leadership, fileSystem, pools).build();
   }
 

@@ -13,7 +13,7 @@ public record VolumePool(int fileSystem, String poolSet, VolumeSet volumes) {
   }
 
   /** Returns this pool without its restriction to certain volumes. */
-  VolumePool unrestricted() {
+  public VolumePool unrestricted() {
     return new VolumePool(fileSystem, poolSet);
   }
 }

@@ -113,7 +113,12 @@ final class ChunkTable {
       List<BlockRange> dropped)
       throws StalePlanException {
     blocks.addAll(dropped);
-    put(inode, index, before, Chunk.newBuilder().addAllBlocks(extents));
+    put(inode, index, before, before.toBuilder().clearBlocks().addAllBlocks(extents));
+  }
+
+  /** Returns a chunk that says that this entry has added blocks to it. */
+  Chunk stamped(Chunk chunk) {
+    return chunk.toBuilder().setAddedAt(logIndex).build();
   }
 
   /** Returns the file's current chunks, or null if its rows have too many extents. */

@@ -90,6 +90,10 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
           HolderRows.release(rows, entry.getReleaseHolder());
           yield applied();
         }
+        case UPDATE_REUSE -> {
+          ReuseRows.update(rows, entry.getUpdateReuse());
+          yield applied();
+        }
         case FENCE_SMALL_WRITES -> {
           SmallWritesFence.raise(rows, entry.getFenceSmallWrites());
           yield applied();

@@ -23,6 +23,7 @@ import java.util.function.ObjIntConsumer;
  */
 public final class SpaceAudit {
   private static final int PROBLEMS_MAX = 100;
+  private static final int LOST_FILES_MAX = 100_000;
 
   private final RowView view;
   private final int fileSystem;
@@ -141,6 +142,7 @@ public final class SpaceAudit {
   private static final class FileBlockCount {
     long inode;
     boolean reachable;
+    boolean isLost;
     long blocks;
   }
 
@@ -157,6 +159,9 @@ public final class SpaceAudit {
             checkAllocated(file);
             begin(file, RowKeys.inodeOf(row.key()));
           }
+          if (chunk.getLost() && !file.isLost) {
+            noteLost(file, RowKeys.chunkIndexOf(row.key()), chunk);
+          }
           for (BlockExtent extent : chunk.getBlocksList()) {
             file.blocks += extent.getCount();
             if (file.reachable) {
@@ -172,6 +177,7 @@ public final class SpaceAudit {
   private void begin(FileBlockCount file, long inode) {
     file.inode = inode;
     file.blocks = 0;
+    file.isLost = false;
     file.reachable =
         namespace.inode(new InodeId(inode)) != null
             || !view.scan(RowKeys.garbageOf(fileSystem, inode), null, 1).isEmpty();
@@ -179,6 +185,19 @@ public final class SpaceAudit {
       check.setFiles(check.getFiles() + 1);
     } else {
       problem("inode " + inode + " does not exist, but its chunks do");
+    }
+  }
+
+  private void noteLost(FileBlockCount file, int index, Chunk chunk) {
+    Inode inode = namespace.inode(new InodeId(file.inode));
+    if (inode != null
+        && (inode.getNlink() > 0 || inode.hasTrashed())
+        && !PendingTruncations.isTruncated(inode.getPendingTruncationsList(), index, chunk)) {
+      file.isLost = true;
+      check.setLostFileCount(check.getLostFileCount() + 1);
+      if (check.getLostFilesCount() < LOST_FILES_MAX) {
+        check.addLostFiles(file.inode);
+      }
     }
   }
 

@@ -58,7 +58,12 @@ record VolumeBlockEffectApplier(
       List<BlockRange> dropped = new ArrayList<>();
       List<BlockExtent> after =
           BlockExtentFunctions.replaced(before.getBlocksList(), added.getBlocksList(), dropped);
-      chunks.putBlocks(inode, added.getIndex(), before, after, dropped);
+      chunks.putBlocks(
+          inode,
+          added.getIndex(),
+          commit.getStampsChunks() ? chunks.stamped(before) : before,
+          after,
+          dropped);
     }
     chunks.collect(inode.getId());
     long lengthBefore = inode.getLength();

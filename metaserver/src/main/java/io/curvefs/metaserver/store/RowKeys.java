@@ -43,6 +43,7 @@ public final class RowKeys {
   static final byte RETAINED_BYTES = 0x67;
   private static final byte WRITE_INTENT = 0x68;
   private static final byte FENCED_SLICES = 0x6F;
+  private static final byte REUSE_STATE = 0x6C;
   static final byte ORPHAN = 0x70;
   static final byte TRASHED_NAME = 0x71;
   static final byte TRASHED_TIME = 0x72;
@@ -202,7 +203,8 @@ public final class RowKeys {
         table(RETAINED_SLICE, fileSystem),
         table(RETAINED_BYTES, fileSystem),
         table(FENCED_SLICES, fileSystem),
-        table(WRITE_INTENT, fileSystem));
+        table(WRITE_INTENT, fileSystem),
+        table(REUSE_STATE, fileSystem));
   }
 
   /** Key that indexes a file by the log index of its oldest pending mark. */
@@ -467,6 +469,10 @@ public final class RowKeys {
   /** Prefix of the write intents of one file system. */
   public static byte[] writeIntents(int fileSystem) {
     return table(WRITE_INTENT, fileSystem);
+  }
+
+  public static byte[] reuseState(int fileSystem) {
+    return table(REUSE_STATE, fileSystem);
   }
 
   /** The log index of the entry that put a row into quarantine. */

@@ -255,7 +255,7 @@ public final class SpaceBorrower {
 
     private CompletableFuture<BorrowResult> requestFromAll(VolumePool pool, int blocks, int round) {
       List<Loan> refusals = new ArrayList<>();
-      return requestFromAll(pool, blocks, false, refusals)
+      return requestFromAll(loanOf(pool, blocks), refusals)
           .thenCompose(
               best ->
                   switch (best) {
@@ -270,7 +270,16 @@ public final class SpaceBorrower {
                           ? CompletableFuture.completedFuture(BorrowResult.SOON)
                           : purgeTrash(pool, blocks, best, refusals);
                     }
-                    case QUARANTINED -> CompletableFuture.completedFuture(BorrowResult.SOON);
+                    case QUARANTINED ->
+                        refusals.stream().anyMatch(Loan::getHeldForBackups)
+                            ? requestFromAll(
+                                    loanOf(pool, blocks).setFromBackups(true), new ArrayList<>())
+                                .thenApply(
+                                    again ->
+                                        again == LenderResponse.CAME
+                                            ? BorrowResult.SOME
+                                            : BorrowResult.SOON)
+                            : CompletableFuture.completedFuture(BorrowResult.SOON);
                     case RETURNING ->
                         round == ROUNDS_MAX
                             ? CompletableFuture.completedFuture(BorrowResult.SOON)
@@ -278,18 +287,19 @@ public final class SpaceBorrower {
                   });
     }
 
+    private RequestLoan.Builder loanOf(VolumePool pool, int blocks) {
+      return RequestLoan.newBuilder()
+          .setFileSystem(fileSystem)
+          .setPoolSet(pool.poolSet())
+          .addAllVolumes(pool.volumes().numbers())
+          .setBorrower(group.id().value())
+          .setBlocks(blocks);
+    }
+
     private CompletableFuture<LenderResponse> requestFromAll(
-        VolumePool pool, int blocks, boolean fromTrash, List<Loan> refusals) {
-      RequestLoan request =
-          RequestLoan.newBuilder()
-              .setFileSystem(fileSystem)
-              .setPoolSet(pool.poolSet())
-              .addAllVolumes(pool.volumes().numbers())
-              .setBorrower(group.id().value())
-              .setBlocks(blocks)
-              .setFromTrash(fromTrash)
-              .build();
-      return requestFromNext(request, lenders.others(fileSystem, group.id()), 0, refusals, null);
+        RequestLoan.Builder request, List<Loan> refusals) {
+      return requestFromNext(
+          request.build(), lenders.others(fileSystem, group.id()), 0, refusals, null);
     }
 
     /**
@@ -317,7 +327,7 @@ public final class SpaceBorrower {
         leadership.space().requestTrashPurge(pool, blocks);
       }
       if (others == LenderResponse.IN_TRASH) {
-        return requestFromAll(pool, blocks, true, new ArrayList<>())
+        return requestFromAll(loanOf(pool, blocks).setFromTrash(true), new ArrayList<>())
             .thenApply(best -> best == LenderResponse.CAME ? BorrowResult.SOME : BorrowResult.SOON);
       }
       if (isHere || others == LenderResponse.RESERVED) {

@@ -81,12 +81,16 @@ public final class SpaceLender {
 
   private static Loan refusal(
       MetadataRaftGroup group, LeaderState leadership, VolumePool pool, RequestLoan request) {
+    if (request.getFromBackups()) {
+      leadership.backupSpace().requestRelease(pool);
+    }
     try (RowSnapshot now = group.raft().freezeRows()) {
       ReclaimableSpaceChecker resting =
           new ReclaimableSpaceChecker(now, group.rows(), leadership.opens(), pool);
       return Loan.newBuilder()
           .setAvailability(availability(resting, leadership, pool, request))
           .setBalance(resting.loanBalance())
+          .setHeldForBackups(leadership.backupSpace().blocks(pool) > 0)
           .build();
     }
   }

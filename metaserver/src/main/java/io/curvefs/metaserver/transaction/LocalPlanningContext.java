@@ -73,6 +73,11 @@ public class LocalPlanningContext implements MutationPlanningContext {
   }
 
   @Override
+  public final boolean recordsReuse() {
+    return group.recordsReuse();
+  }
+
+  @Override
   public final boolean isLocal(int partition) throws ErrorCodeException {
     return placement.groupOf(fileSystem, partition).equals(group.id());
   }

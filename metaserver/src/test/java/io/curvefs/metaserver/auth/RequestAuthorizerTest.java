@@ -431,6 +431,7 @@ class RequestAuthorizerTest {
             "READ get_space",
             "READ check_space",
             "READ get_held_space",
+            "READ compare_reuse",
             "READ list_trash",
             "READ get_locks",
             "READ get_quotas",

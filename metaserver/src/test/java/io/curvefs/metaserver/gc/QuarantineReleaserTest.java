@@ -12,6 +12,7 @@ import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.HoldBlockGroups;
+import io.curvefs.proto.HoldsReply;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Mutation;
 import io.curvefs.proto.RequestId;
@@ -40,7 +41,8 @@ class QuarantineReleaserTest {
   @TempDir Path directory;
   private LocalGroup local;
   private long nanos;
-  private final QuarantineReleaser rested = new QuarantineReleaser(() -> nanos);
+  private final QuarantineReleaser rested =
+      new QuarantineReleaser(() -> nanos, fileSystem -> HoldsReply.getDefaultInstance());
 
   @BeforeEach
   void start() throws Exception {

@@ -32,6 +32,7 @@ import io.curvefs.proto.Create;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.GetSpace;
+import io.curvefs.proto.HoldsReply;
 import io.curvefs.proto.ListBlockGroupsRequest;
 import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.MutateRequest;
@@ -84,7 +85,8 @@ abstract class SpaceFixture {
   MemoryBlockGroups coordinator = new MemoryBlockGroups(4, GROUP_BLOCKS);
   private NamespaceService service;
   private long nanos;
-  private final QuarantineReleaser rested = new QuarantineReleaser(() -> nanos);
+  private final QuarantineReleaser rested =
+      new QuarantineReleaser(() -> nanos, fileSystem -> HoldsReply.getDefaultInstance());
   final ExecutorService threads = Executors.newFixedThreadPool(2);
   private final ScheduledExecutorService timer = Executors.newScheduledThreadPool(1);
   long sequence;

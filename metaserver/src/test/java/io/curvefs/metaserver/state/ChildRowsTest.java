@@ -191,6 +191,7 @@ class ChildRowsTest {
             RowKeys.quarantine(1),
             RowKeys.bitmaps(1),
             RowKeys.heldBlockGroups(1),
+            RowKeys.reuseState(1),
             RowKeys.writeIntents(1));
     covered.addAll(ofVolumes);
 

@@ -16,6 +16,8 @@ import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Reserve;
 import io.curvefs.proto.ReturnBlocks;
+import io.curvefs.proto.SyncReuse;
+import io.curvefs.proto.SyncReuseReply;
 import io.curvefs.proto.WriteIntent;
 import io.curvefs.runtime.rpc.Deadline;
 import java.time.Duration;
@@ -198,9 +200,24 @@ public final class BlockReservationClient {
                     group,
                     ReadRequest.newBuilder()
                         .setGetDiscards(
-                            GetDiscards.newBuilder().addAllDone(done).setRangesMax(rangesMax)),
+                            GetDiscards.newBuilder()
+                                .addAllDone(done)
+                                .setRecordsReuse(true)
+                                .setRangesMax(rangesMax)),
                     session.id.value())
                 .getDiscards());
+  }
+
+  /** Sends one step of the exchange of reuse records. */
+  public SyncReuseReply syncReuse(RaftGroupId group, SyncReuse step, boolean mayWrite)
+      throws ErrorCodeException {
+    ReadRequest.Builder request = ReadRequest.newBuilder();
+    if (!mayWrite) {
+      return meta.reads().read(group, request.setCompareReuse(step), 0).getReuse();
+    }
+    return changes.inSession(
+        session ->
+            meta.reads().read(group, request.setRecordReuse(step), session.id.value()).getReuse());
   }
 
   /**

@@ -188,6 +188,8 @@ final class SplitFollower {
           GET_DISCARDS,
           FENCE_SLICES,
           QUEUE_LEAKED_OBJECTS,
+          COMPARE_REUSE,
+          RECORD_REUSE,
           LIST_TRASH,
           GET_QUOTAS,
           SCAN_CHUNKS,

@@ -110,6 +110,8 @@ final class BlockDiscarder implements AutoCloseable, HandoverParticipant {
           try {
             if (devices.reachableVolumes().containsAll(meta.volumes())) {
               runRound();
+            } else {
+              meta.groups().forEach(meta::recordReuse);
             }
           } catch (RuntimeException e) {
             log.error("discarding freed blocks failed", e);
@@ -198,6 +200,9 @@ final class BlockDiscarder implements AutoCloseable, HandoverParticipant {
       rangesAtOnce = Math.max(RANGES_MIN, ranges / 2);
     } else if (response.getAssignedCount() == ranges) {
       rangesAtOnce = Math.min(RANGES_MAX, ranges * 2);
+    }
+    if (response.getNeedsRecord()) {
+      meta.recordReuse(number);
     }
     return response.getAssignedCount() > 0;
   }

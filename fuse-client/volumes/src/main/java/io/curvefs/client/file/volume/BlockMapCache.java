@@ -48,6 +48,10 @@ final class BlockMapCache {
   @GuardedBy("this")
   private long dataVersion = -1;
 
+  /** See {@link VolumeMetadataClient#history}. */
+  @GuardedBy("this")
+  private long history;
+
   /** The file's length at that version. */
   @GuardedBy("this")
   private long length;
@@ -84,6 +88,7 @@ final class BlockMapCache {
     this.freshness = freshness;
     this.nanoTime = nanoTime;
     this.invalidatedAt = nanoTime.getAsLong();
+    this.history = meta.history();
   }
 
   /**
@@ -230,6 +235,13 @@ final class BlockMapCache {
 
   @GuardedBy("this")
   private int firstMissing(long from, long to, LongPredicate isFresh) {
+    long latest = meta.history();
+    if (latest != history) { // the blocks may be free now, and the version may be older
+      history = latest;
+      invalidate();
+      dataVersion = -1;
+      ownVersion = -1;
+    }
     for (int chunk = chunkOf(from); chunk <= chunkOf(to - 1); chunk++) {
       Long at = requestedAt.get(chunk);
       if (at == null || !isFresh.test(at)) {

@@ -54,6 +54,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   private final VolumeDevices devices;
   private final InheritedReservations inherited;
   private final WriteIntentKeeper keeper;
+  final ReuseRecorder reuse;
 
   /**
    * @param devices the volumes; blocks are reserved only on those that are open
@@ -61,6 +62,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   RpcVolumeMetadataClient(
       NamespaceClient namespace, MetaClient meta, VolumeDevices devices, WriteIntentKeeper keeper) {
     this.keeper = keeper;
+    this.reuse = new ReuseRecorder(meta, devices);
     this.namespace = namespace;
     this.meta = meta;
     this.space = meta.space();
@@ -234,8 +236,11 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   }
 
   private BlockGrant send(Reserve.Builder reserve) throws ErrorCodeException {
+    RaftGroupId group = meta.groupOf(new InodeId(reserve.getInode()));
+    reuse.awaitFork(group);
     BlockReservationClient.ReserveResult reserved = space.reserve(reserve);
     CrashPoint.BLOCKS_RESERVED.reached();
+    reuse.awaitFork(group); // the request may have outlasted a restore
     List<BlockRange> ranges =
         reserved.ranges().stream()
             .map(range -> new BlockRange(range.getAddress(), range.getCount()))
@@ -352,5 +357,10 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
       CrashPoint.DISCARDS_HANDED.reached();
     }
     return discards;
+  }
+
+  @Override
+  public void recordReuse(int group) {
+    reuse.record(group);
   }
 }

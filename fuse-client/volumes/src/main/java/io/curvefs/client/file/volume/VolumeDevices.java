@@ -1,5 +1,6 @@
 package io.curvefs.client.file.volume;
 
+import io.curvefs.proto.StoredReuseRecord;
 import io.curvefs.runtime.fault.CrashPoint;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.SchedulerLock;
@@ -460,6 +461,11 @@ final class VolumeDevices implements AutoCloseable {
     } finally {
       volume.flushedEarly.set(false);
     }
+  }
+
+  StoredReuseRecord useHeaderArea(int volume, ReuseExchange.RecordOperation operation)
+      throws IOException {
+    return use(volume(volume), operation::run);
   }
 
   /** Discards (trims) blocks whose content is no longer needed. */

@@ -472,9 +472,10 @@ final class VolumeFile implements FileIo {
     while (true) {
       boolean zeroed = false;
       try {
-        long version = zeroPastEof(set.getLength());
-        if (set.getLength() > 0) { // truncating to 0 never extends the file, whatever its version
-          set.setBasedOn(version);
+        if (set.getLength() > 0) {
+          set.setBasedOn(zeroPastEof(set.getLength()));
+        } else { // needs no block map, which a file with lost blocks does not have
+          committed.invalidate();
         }
         zeroed = true;
         return action.get();

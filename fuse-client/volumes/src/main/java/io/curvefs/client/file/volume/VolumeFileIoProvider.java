@@ -67,6 +67,10 @@ public final class VolumeFileIoProvider implements FileIoProvider {
   private final ScheduledExecutorService timer;
 
   private final BlockDiscarder discarder;
+
+  /** A thread of its own, because it waits for every Raft group. */
+  private final ScheduledExecutorService restores;
+
   private final SiblingReadAhead siblings;
   private final Map<PoolKey, ReservedBlockPool> pools = new ConcurrentHashMap<>();
 
@@ -99,6 +103,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
     this.readAhead =
         new VolumeReadAheadCache(buffer.pool(), reads, scheduler, scheduler::bootNanos);
     this.timer = scheduler.newScheduledPool("volume-timer", 1);
+    this.restores = scheduler.newScheduledPool("volume-restore", 1);
     this.quarantine = RegisteredVolumeOpener.quarantineOf(client.fileSystem());
     this.reclaimWaitMax = quarantine.multipliedBy(2).plus(RECLAIM_WAIT_MARGIN);
     this.spaceWaits =
@@ -188,9 +193,18 @@ public final class VolumeFileIoProvider implements FileIoProvider {
    */
   public void startMaintenance(boolean readOnly) throws ErrorCodeException {
     timer.scheduleWithFixedDelay(() -> devices.openMissing(meta.volumes()), 1, 1, TimeUnit.SECONDS);
+    restores.scheduleWithFixedDelay(() -> followRestore(readOnly), 0, 1, TimeUnit.SECONDS);
     if (!readOnly) {
       intentKeeper.start();
       discarder.start();
+    }
+  }
+
+  private void followRestore(boolean readOnly) {
+    try {
+      meta.reuse.followRestore(!readOnly);
+    } catch (RuntimeException e) {
+      log.error("comparing restored files with the volumes failed", e);
     }
   }
 
@@ -311,6 +325,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
   public void close() {
     siblings.close();
     timer.shutdownNow();
+    restores.shutdownNow();
     discarder.close();
     background.shutdownNow();
     awaitTransfers();

@@ -218,4 +218,7 @@ interface VolumeMetadataClient {
         "the session with the metaservers was lost: the reserved blocks no longer belong"
             + " to this mount");
   }
+
+  /** Writes a group's reuse records, without which it releases no blocks. */
+  void recordReuse(int group);
 }

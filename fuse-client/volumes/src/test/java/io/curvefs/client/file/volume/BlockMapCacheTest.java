@@ -40,6 +40,19 @@ class BlockMapCacheTest {
   }
 
   @Test
+  void a_restore_ends_the_mappings_that_are_still_fresh() throws IOException {
+    on.write(0, filled(8192, 1));
+    on.file.flush();
+    List<BlockRun> before = map.locate(0, 2).runs();
+    on.meta.truncate(INODE, 0);
+    assertThat(map.locate(0, 2).runs()).isEqualTo(before);
+
+    on.meta.history = 5;
+
+    assertThat(map.locate(0, 2).runs()).containsExactly(new BlockRun(0, 2, BlockRun.HOLE));
+  }
+
+  @Test
   void a_late_open_does_not_fill_an_empty_cache_that_a_reader_has_invalidated() throws IOException {
     on.write(0, filled(100, 1));
     on.file.flush();

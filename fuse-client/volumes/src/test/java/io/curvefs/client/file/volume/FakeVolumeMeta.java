@@ -429,6 +429,9 @@ class FakeVolumeMeta implements VolumeMetadataClient {
   }
 
   @Override
+  public void recordReuse(int group) {}
+
+  @Override
   public List<Integer> groups() {
     return List.of(1);
   }

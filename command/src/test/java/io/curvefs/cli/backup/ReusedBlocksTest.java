@@ -1,0 +1,299 @@
+package io.curvefs.cli.backup;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.admin.check.FsckReport;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.client.cli.Curvefs;
+import io.curvefs.client.meta.usage.UsageAggregator;
+import io.curvefs.client.testing.LocalCluster;
+import io.curvefs.client.testing.LocalVolumeMount;
+import io.curvefs.client.vfs.CallerIdentity;
+import io.curvefs.client.vfs.OpenMode;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.ServerId;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.SpaceCheck;
+import io.curvefs.runtime.rpc.ClientCredentials;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.SplittableRandom;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** After a restore or rebuild, a file on volumes has its own data, or fails to read. */
+@Timeout(240)
+@Tag("extended")
+class ReusedBlocksTest {
+  private static final String NAME = "fast";
+  private static final ServerId SERVER = new ServerId(1);
+  private static final int MIB = 1 << 20;
+
+  @TempDir Path directory;
+  private LocalCluster cluster;
+  private LocalVolumeMount mount;
+  private boolean isMounted;
+
+  @BeforeEach
+  void start() throws IOException {
+    cluster = LocalCluster.start(directory, 1, 2);
+    cluster.createVolumeFileSystem(NAME, 20, 65);
+    mount();
+    write("kept", 1);
+  }
+
+  @AfterEach
+  void stop() {
+    unmount();
+    cluster.close();
+  }
+
+  private void mount() throws IOException {
+    mount = new LocalVolumeMount(cluster, NAME);
+    isMounted = true;
+  }
+
+  private void unmount() {
+    if (isMounted) {
+      mount.close();
+    }
+    isMounted = false;
+  }
+
+  @Test
+  void a_backup_holds_its_blocks_until_a_writer_needs_them() throws Exception {
+    write("old", 24);
+    write("next to it", 1);
+    backUp("night");
+    write("temporary", 2);
+    remove("temporary", "old");
+    awaitUsed(2);
+    assertThat(quarantinedMebibytes()).as("only what the backup needs").isEqualTo(24);
+    write("new", 24);
+
+    restore("night");
+    assertThat(lostFiles()).isEmpty();
+    mount();
+    assertIntact("kept", "old", "next to it");
+
+    remove("old");
+    awaitUsed(2);
+    write("needs the held space", 56);
+
+    restore("night");
+    mount();
+    assertLost("old");
+    assertIntact("kept", "next to it");
+    assertThat(lostFiles()).containsExactly("/old");
+
+    write("old", 1);
+    assertIntact("old");
+    assertThat(lostFiles()).isEmpty();
+  }
+
+  @Test
+  void a_later_backup_loses_its_new_files_once_an_earlier_one_has_been_used() throws Exception {
+    backUp("monday");
+    write("added", 1);
+    backUp("tuesday");
+
+    restore("monday");
+    assertThat(lostFiles()).isEmpty();
+    mount();
+    write("other", 60);
+    backUp("again");
+
+    restore("again");
+    assertThat(lostFiles()).isEmpty();
+    restore("tuesday");
+    assertThat(lostFiles()).containsExactly("/added");
+    mount();
+    assertLost("added");
+    assertIntact("kept");
+
+    assertThat(run("fsck", NAME, "--accept-reused")).isZero();
+    assertThat(read("added")).hasSize(MIB);
+  }
+
+  @Test
+  @Tag("long")
+  void a_check_of_an_earlier_backup_leaves_the_later_one_intact() throws Exception {
+    backUp("monday");
+    write("added", 1);
+    backUp("tuesday");
+
+    restore("monday");
+    assertThat(lostFiles()).isEmpty();
+    restore("tuesday");
+
+    mount();
+    assertIntact("kept", "added");
+  }
+
+  @Test
+  @Tag("long")
+  void a_rebuild_from_an_old_replica_fails_the_files_that_were_released_since() throws Exception {
+    write("old", 4);
+    cluster.stop(SERVER);
+    Path survivor = directory.resolve("survivor");
+    try (Stream<Path> files = Files.walk(data())) {
+      for (Path file : files.toList()) {
+        Files.copy(file, survivor.resolve(data().relativize(file).toString()));
+      }
+    }
+    cluster.start(SERVER);
+    remove("old");
+    awaitUsed(1);
+
+    loseServer();
+    Files.move(survivor, data());
+    assertThat(Curvefs.run("cluster", "rebuild", "--data-dir", data().toString(), "--yes"))
+        .isZero();
+    cluster.start(SERVER);
+
+    mount();
+    assertLost("old");
+    assertIntact("kept");
+    assertThat(lostFiles()).containsExactly("/old");
+    remove("old");
+    assertThat(lostFiles()).isEmpty();
+  }
+
+  private int run(String... words) {
+    List<String> line = new ArrayList<>(List.of(words));
+    line.addAll(List.of("--no-auth", "--meta=" + cluster.addresses().get(0)));
+    return Curvefs.run(line.toArray(String[]::new));
+  }
+
+  private Path data() {
+    return directory.resolve("server-" + SERVER);
+  }
+
+  private void backUp(String name) throws IOException {
+    unmount(); // or the restored cluster would withhold what this mount has just written
+    assertThat(run("backup", directory.resolve(name).toString())).isZero();
+    mount();
+  }
+
+  private void loseServer() throws IOException {
+    unmount();
+    cluster.stop(SERVER);
+    Files.move(data(), Files.createTempDirectory(directory, "lost").resolve("data"));
+  }
+
+  private void restore(String name) throws IOException {
+    loseServer();
+    assertThat(
+            Curvefs.run(
+                "restore", directory.resolve(name).toString(), "--data-dir", data().toString()))
+        .isZero();
+    cluster.start(SERVER);
+  }
+
+  private List<String> lostFiles() throws IOException {
+    try (AdminClient client = new AdminClient(cluster.addresses(), ClientCredentials.none())) {
+      FsckReport report = FsckReport.of(client, NAME);
+      assertThat(report.problems()).hasSameSizeAs(report.lostFiles());
+      return report.lostFiles().stream().map(Object::toString).toList();
+    }
+  }
+
+  private long quarantinedMebibytes() throws IOException {
+    return cluster.checkSpace(NAME).stream().mapToLong(SpaceCheck::getQuarantined).sum() / 256;
+  }
+
+  /** Waits until df shows so much. */
+  private void awaitUsed(int mebibytes) throws Exception {
+    cluster.<Exception>inHaste(
+        () -> {
+          while (UsageAggregator.of(mount.meta, "default").bytes() != (long) mebibytes * MIB) {
+            mount.contents.discardSoon();
+            Thread.sleep(100);
+          }
+        });
+  }
+
+  private static byte[] content(String name, int length) {
+    byte[] bytes = new byte[length];
+    new SplittableRandom(name.hashCode()).nextBytes(bytes);
+    return bytes;
+  }
+
+  private InodeId inode(String name) throws IOException {
+    return mount.namespace.child(InodeId.ROOT, ByteString.copyFromUtf8(name));
+  }
+
+  private void write(String name, int mebibytes) throws IOException {
+    long handle;
+    try {
+      handle = mount.vfs.handles().open(inode(name), OpenMode.WRITE).handle();
+      mount
+          .vfs
+          .attributes()
+          .set(SetAttributes.newBuilder().setInode(inode(name).value()).setLength(0));
+    } catch (ErrorCodeException e) {
+      assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOENT);
+      handle =
+          mount
+              .vfs
+              .handles()
+              .createOpen(
+                  new CallerIdentity(0, 0), InodeId.ROOT, ByteString.copyFromUtf8(name), 0644)
+              .handle();
+    }
+    byte[] bytes = content(name, mebibytes * MIB);
+    for (int at = 0; at < bytes.length; at += MIB) {
+      mount.vfs.writes().writeFully(handle, at, ByteBuffer.wrap(bytes, at, MIB).slice());
+    }
+    mount.vfs.handles().release(handle);
+  }
+
+  private void remove(String... names) throws IOException {
+    for (String name : names) {
+      mount.vfs.entries().unlink(InodeId.ROOT, ByteString.copyFromUtf8(name));
+    }
+    mount.meta.heartbeatNow();
+  }
+
+  private byte[] read(String name) throws IOException {
+    long handle = mount.vfs.handles().open(inode(name), OpenMode.READ).handle();
+    try {
+      byte[] bytes = new byte[(int) mount.vfs.attributes().get(inode(name)).length()];
+      for (int at = 0; at < bytes.length; at += MIB) {
+        mount.vfs.reads().read(handle, at, ByteBuffer.wrap(bytes, at, MIB).slice());
+      }
+      return bytes;
+    } finally {
+      mount.vfs.handles().release(handle);
+    }
+  }
+
+  private void assertIntact(String... names) throws IOException {
+    for (String name : names) {
+      byte[] bytes = read(name);
+      assertThat(bytes.length).as(name).isPositive();
+      assertThat(Arrays.mismatch(bytes, content(name, bytes.length))).as(name).isEqualTo(-1);
+    }
+  }
+
+  private void assertLost(String name) {
+    assertThatThrownBy(() -> read(name))
+        .isInstanceOfSatisfying(
+            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EIO))
+        .hasMessageContaining("may have been reused");
+  }
+}

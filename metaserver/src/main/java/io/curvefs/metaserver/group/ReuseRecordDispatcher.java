@@ -1,0 +1,273 @@
+package io.curvefs.metaserver.group;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import com.google.protobuf.ByteString;
+import io.curvefs.metaserver.state.ReuseRecords;
+import io.curvefs.metaserver.state.ReuseRows;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.proto.ReuseRecord;
+import io.curvefs.proto.ReuseState;
+import io.curvefs.proto.StoredReuseRecord;
+import io.curvefs.proto.SyncReuse;
+import io.curvefs.proto.SyncReuseReply;
+import io.curvefs.proto.VolumeHistory;
+import io.curvefs.space.ReuseSlot;
+import java.time.Duration;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Has clients read and write one file system's {@linkplain ReuseRecords reuse records} for a Raft
+ * group's leader, which cannot open the volumes. Lasts one term. Thread-safe.
+ *
+ * <p>A record is read once, and then always written whole. One session at a time gets a write. It
+ * starts within a quarter of the quarantine, and the next session gets it after half of the
+ * quarantine. A new leader releases nothing for a whole one.
+ */
+public final class ReuseRecordDispatcher {
+  /** Mounts poll at least every ten seconds. */
+  private static final long SILENCE_NANOS = Duration.ofSeconds(15).toNanos();
+
+  private final long term;
+  private final LongSupplier nanoTime;
+
+  @GuardedBy("this")
+  private final Map<Integer, VolumeRecord> volumes = new TreeMap<>();
+
+  @GuardedBy("this")
+  private @Nullable Long syncedAt;
+
+  /** The last polls for discards by a mount that records, and by one of release 0.9. */
+  @GuardedBy("this")
+  private @Nullable Long recorderPolledAt;
+
+  @GuardedBy("this")
+  private @Nullable Long olderMountPolledAt;
+
+  @GuardedBy("this")
+  private boolean isAcceptingLost;
+
+  /** Once true, the rows need not be asked again. */
+  private volatile boolean isCompared;
+
+  private static final class VolumeRecord {
+    /** What the volume has; null until it is read. */
+    @Nullable ReuseRecord stored;
+
+    @Nullable RecordWrite write;
+    boolean isForked;
+    @Nullable Long reachedAt;
+
+    /** By the key of their quarantine row. */
+    final Map<ByteString, ReuseRecords.Released> waiting = new LinkedHashMap<>();
+
+    final Set<ByteString> recorded = new HashSet<>();
+  }
+
+  private record RecordWrite(
+      ReuseRecord record, List<ByteString> keys, boolean forks, int session, long since) {}
+
+  /**
+   * A client's turn.
+   *
+   * @param session 0 if it only reads
+   */
+  public record Turn(SyncReuse request, int session, ReuseSlot slot, Duration quarantine) {}
+
+  ReuseRecordDispatcher(long term, LongSupplier nanoTime) {
+    this.term = term;
+    this.nanoTime = nanoTime;
+  }
+
+  @GuardedBy("this")
+  private VolumeRecord volume(int number) {
+    return volumes.computeIfAbsent(number, absent -> new VolumeRecord());
+  }
+
+  /** See {@link ReuseRows#uncompared}. */
+  public List<Integer> uncompared(RowView rows, int fileSystem) {
+    if (isCompared) {
+      return List.of();
+    }
+    List<Integer> uncompared = ReuseRows.uncompared(rows, fileSystem);
+    isCompared |= uncompared.isEmpty();
+    return uncompared;
+  }
+
+  /** Takes a client's results, and returns what it should do next. */
+  public synchronized SyncReuseReply sync(Turn turn, RowView rows, int fileSystem) {
+    ReuseState state = ReuseRows.state(rows, fileSystem);
+    if (turn.request.getTerm() == term) {
+      for (StoredReuseRecord read : turn.request.getReadList()) {
+        onRead(read, ReuseRows.history(state, read.getVolume()), ReuseRows.appliedIndex(rows));
+      }
+      turn.request.getWrittenList().forEach(written -> onWritten(written, turn.session));
+    }
+    isAcceptingLost |= turn.request.getAcceptLost();
+    syncedAt = nanoTime.getAsLong();
+    SyncReuseReply.Builder reply =
+        SyncReuseReply.newBuilder()
+            .setTerm(term)
+            .setSlot(turn.slot.index())
+            .setSettling(isAcceptingLost);
+    for (int number : turn.request.getVolumesList()) {
+      volume(number).reachedAt = syncedAt;
+      assign(turn, ReuseRows.history(state, number), reply);
+    }
+    return reply.build();
+  }
+
+  @GuardedBy("this")
+  private void onRead(StoredReuseRecord read, VolumeHistory history, long appliedIndex) {
+    VolumeRecord volume = volume(read.getVolume());
+    if (volume.stored == null) {
+      ReuseRecord.Builder record =
+          (read.getDamaged()
+                  ? ReuseRecords.unknownBefore(appliedIndex + 1, history.getHistory())
+                  : read.getRecord())
+              .toBuilder();
+      while (record.getForksCount() < history.getHistory()) { // the volume itself went back
+        record.addForks(0);
+      }
+      volume.stored = record.build();
+    }
+  }
+
+  @GuardedBy("this")
+  private void onWritten(StoredReuseRecord written, int session) {
+    VolumeRecord volume = volume(written.getVolume());
+    RecordWrite write = volume.write;
+    if (write != null
+        && write.session == session
+        && write.record.getGeneration() == written.getRecord().getGeneration()) {
+      volume.stored = write.record;
+      volume.isForked |= write.forks;
+      volume.write = null;
+      write.keys.stream()
+          .filter(key -> volume.waiting.remove(key) != null)
+          .forEach(volume.recorded::add);
+    }
+  }
+
+  @GuardedBy("this")
+  private void assign(Turn turn, VolumeHistory history, SyncReuseReply.Builder reply) {
+    VolumeRecord volume = volume(history.getVolume());
+    boolean isRestored = history.getRestoredAt() != 0;
+    boolean writes = turn.session != 0;
+    if (isRestored && (writes || !history.hasFork())) {
+      reply.setSettling(true);
+    }
+    if (volume.stored == null) {
+      if (isRestored || !volume.waiting.isEmpty()) {
+        reply.addToRead(history.getVolume());
+      }
+      return;
+    }
+    RecordWrite write = writes ? nextWrite(turn, volume, volume.stored, history) : null;
+    if (write != null) {
+      volume.write = write;
+      reply.addToWriteBuilder().setVolume(history.getVolume()).setRecord(write.record);
+    }
+  }
+
+  private @Nullable RecordWrite nextWrite(
+      Turn turn, VolumeRecord volume, ReuseRecord stored, VolumeHistory history) {
+    long now = nanoTime.getAsLong();
+    int bytesMax = turn.slot.recordBytesMax();
+    RecordWrite open = volume.write;
+    if (open != null) {
+      return open.session == turn.session || now - open.since > turn.quarantine.toNanos() / 2
+          ? new RecordWrite(open.record, open.keys, open.forks, turn.session, now)
+          : null;
+    }
+    if (history.getRestoredAt() != 0) {
+      return history.hasFork() && !volume.isForked
+          ? new RecordWrite(
+              ReuseRecords.forked(stored, history.getFork(), bytesMax),
+              List.of(),
+              true,
+              turn.session,
+              now)
+          : null;
+    }
+    return volume.waiting.isEmpty()
+        ? null
+        : new RecordWrite(
+            ReuseRecords.plus(stored, volume.waiting.values(), bytesMax),
+            List.copyOf(volume.waiting.keySet()),
+            false,
+            turn.session,
+            now);
+  }
+
+  /** Returns whether a quarantine row is in its volume's record. If not, it is queued for that. */
+  public synchronized boolean record(int number, ByteString key, ReuseRecords.Released blocks) {
+    VolumeRecord volume = volume(number);
+    if (volume.recorded.contains(key)) {
+      return true;
+    }
+    volume.waiting.putIfAbsent(key, blocks);
+    return false;
+  }
+
+  /** Forgets a row that has been released. */
+  public synchronized void forget(int number, ByteString key) {
+    volume(number).waiting.remove(key);
+    volume(number).recorded.remove(key);
+  }
+
+  /** Returns what a volume has, or null if no client has read it yet. */
+  public synchronized @Nullable ReuseRecord stored(int number) {
+    return volume(number).stored;
+  }
+
+  /** Whether the volume's record has got the fork of the latest restore in this term. */
+  public synchronized boolean isForked(int number) {
+    return volume(number).isForked;
+  }
+
+  /** Whether clients have come, but none that reaches this volume. */
+  public synchronized boolean isUnreachable(int number) {
+    Long reachedAt = volume(number).reachedAt;
+    return syncedAt != null && (reachedAt == null || syncedAt - reachedAt > SILENCE_NANOS);
+  }
+
+  /** Notes a poll for discards, and returns whether its sender should call {@link #sync}. */
+  public synchronized boolean onPoll(boolean records) {
+    if (records) {
+      recorderPolledAt = nanoTime.getAsLong();
+    } else {
+      olderMountPolledAt = nanoTime.getAsLong();
+    }
+    return volumes.entrySet().stream()
+        .anyMatch(volume -> !volume.getValue().waiting.isEmpty() || isUnreachable(volume.getKey()));
+  }
+
+  public synchronized boolean hasSeenRecorder() {
+    return recorderPolledAt != null || syncedAt != null;
+  }
+
+  /** Whether only mounts of release 0.9 write, which would wait for their space for ever. */
+  public synchronized boolean hasOnlyOlderMounts() {
+    return isRecent(olderMountPolledAt) && !isRecent(recorderPolledAt);
+  }
+
+  private boolean isRecent(@Nullable Long nanos) {
+    return nanos != null && nanoTime.getAsLong() - nanos <= SILENCE_NANOS;
+  }
+
+  /** See {@code SyncReuse.accept_lost}. */
+  public synchronized boolean isAcceptingLost() {
+    return isAcceptingLost;
+  }
+
+  public synchronized void onLostAccepted() {
+    isAcceptingLost = false;
+  }
+}
