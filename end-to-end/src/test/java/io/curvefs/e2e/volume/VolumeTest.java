@@ -372,7 +372,9 @@ class VolumeTest {
     long pid = mount.pid(); // which it does not say while it is stopped
     signal("STOP", pid);
     try {
-      cluster.volume("add", "unreached", Cluster.uri(second)).ok();
+      Shell.Result added = cluster.volume("add", "unreached", Cluster.uri(second));
+      assertThat(added.exit()).as("stored, but not confirmed").isEqualTo(3);
+      assertThat(added.err()).contains("not yet confirmed by mount");
       Files.move(second, elsewhere);
     } finally {
       signal("CONT", pid);
