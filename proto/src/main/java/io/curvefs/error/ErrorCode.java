@@ -95,6 +95,8 @@ public enum ErrorCode {
   VIEW_LOST(1030, "the consistent view was lost"),
   /** The metaserver is not, or is no longer, a member of the cluster. */
   NO_MEMBER(1040, "not a metaserver of the cluster"),
+  /** A state that the caller has seen is not in the Raft group's past. Nothing was executed. */
+  HISTORY_LOST(1041, "the metadata has returned to an earlier state"),
   /** Authentication is enabled, and the client presented no token for this cluster. */
   NO_TOKEN(1050, "authentication required"),
   /**

@@ -8,6 +8,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.BinaryOperator;
 import java.util.regex.Matcher;
@@ -17,8 +18,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Records in a bucket which clusters use a file system, and which have lost it to a recovery. Only
- * the keys and the modification times of these objects have a meaning:
+ * Records in a bucket which clusters use a file system, and which have lost it to a recovery. The
+ * content of a heartbeat belongs to its cluster. Otherwise only the keys and the modification times
+ * of these objects have a meaning:
  *
  * <pre>
  * &lt;uuid&gt;/clusters/&lt;cluster&gt;.heartbeat       written by earlier releases, and only read
@@ -45,6 +47,16 @@ public record BucketOwnership(ObjectStore store, String fsUuid, String cluster) 
   private static final Pattern HEARTBEAT_NAME =
       Pattern.compile("([^.]+)(?:[.]([0-9]{1,18}))?[.]heartbeat");
   private static final long KEY_SECONDS = 3600;
+
+  /** A heartbeat that is replaced between its listing and the read looks missing or corrupt. */
+  private static final int READ_ATTEMPTS = 2;
+
+  private static final Set<ObjectStoreException.Kind> UNREADABLE =
+      Set.of(
+          ObjectStoreException.Kind.NOT_FOUND,
+          ObjectStoreException.Kind.CORRUPT,
+          ObjectStoreException.Kind.ARCHIVED,
+          ObjectStoreException.Kind.ACCESS_DENIED);
 
   /** A cluster's standing in the bucket. */
   public enum Status {
@@ -84,28 +96,62 @@ public record BucketOwnership(ObjectStore store, String fsUuid, String cluster) 
     writeHeartbeat();
   }
 
+  /** Writes a heartbeat whose content is a zero byte. */
   public void writeHeartbeat() throws ObjectStoreException {
-    Map<String, Instant> objects = list();
-    NavigableMap<Long, Instant> own = new TreeMap<>();
-    objects.forEach(
-        (name, modified) -> {
-          Matcher parts = HEARTBEAT_NAME.matcher(name);
-          if (parts.matches() && parts.group(1).equals(cluster) && parts.group(2) != null) {
-            own.put(Long.parseLong(parts.group(2)), modified);
-          }
-        });
-    Map.Entry<Long, Instant> current = own.lastEntry();
+    writeHeartbeat(ByteBuffer.allocate(1));
+  }
+
+  public void writeHeartbeat(ByteBuffer content) throws ObjectStoreException {
+    NavigableMap<Long, ListedObject> own = ownHeartbeats();
+    Map.Entry<Long, ListedObject> current = own.lastEntry();
     if (current == null) {
-      put(numbered(0));
+      put(numbered(0), content);
       return;
     }
-    long written = current.getValue().getEpochSecond();
-    if (written - current.getKey() >= KEY_SECONDS || !tryPut(numbered(current.getKey()))) {
-
-      put(numbered(Math.max(written, current.getKey() + 1)));
+    long written = current.getValue().modified().getEpochSecond();
+    if (written - current.getKey() >= KEY_SECONDS || !tryPut(numbered(current.getKey()), content)) {
+      put(numbered(Math.max(written, current.getKey() + 1)), content);
       // Only lower numbers are deleted, so concurrent writers leave the highest key in place.
       tryDelete(own.keySet().stream().map(number -> prefix() + numbered(number)).toList());
     }
+  }
+
+  /**
+   * Returns the content of this cluster's latest heartbeat. It is empty if there is none, or if the
+   * store will never return it.
+   */
+  public ByteBuffer readHeartbeat() throws ObjectStoreException {
+    for (int attempt = 1; ; attempt++) {
+      Map.Entry<Long, ListedObject> current = ownHeartbeats().lastEntry();
+      if (current == null || current.getValue().bytes() <= 1) {
+        return ByteBuffer.allocate(0);
+      }
+      try {
+        int bytes = Math.toIntExact(current.getValue().bytes());
+        ByteBuffer content = ByteBuffer.allocate(bytes);
+        store.get(current.getValue().key(), bytes, 0, bytes, List.of(content));
+        return content;
+      } catch (ObjectStoreException e) {
+        if (!UNREADABLE.contains(e.kind())) {
+          throw e;
+        }
+        if (attempt == READ_ATTEMPTS) {
+          log.warn("the last heartbeat in the bucket is ignored: {}", e.getMessage());
+          return ByteBuffer.allocate(0);
+        }
+      }
+    }
+  }
+
+  private NavigableMap<Long, ListedObject> ownHeartbeats() throws ObjectStoreException {
+    NavigableMap<Long, ListedObject> own = new TreeMap<>();
+    for (ListedObject object : store.listAll(prefix())) {
+      Matcher parts = HEARTBEAT_NAME.matcher(object.key().substring(prefix().length()));
+      if (parts.matches() && parts.group(1).equals(cluster) && parts.group(2) != null) {
+        own.put(Long.parseLong(parts.group(2)), object);
+      }
+    }
+    return own;
   }
 
   private String numbered(long number) {
@@ -113,9 +159,9 @@ public record BucketOwnership(ObjectStore store, String fsUuid, String cluster) 
   }
 
   /** Returns false if the store rejects the key, as it does at its limit of versions. */
-  private boolean tryPut(String name) throws ObjectStoreException {
+  private boolean tryPut(String name, ByteBuffer content) throws ObjectStoreException {
     try {
-      put(name);
+      put(name, content);
       return true;
     } catch (ObjectStoreException e) {
       if (e.kind() != ObjectStoreException.Kind.REJECTED) {
@@ -171,7 +217,7 @@ public record BucketOwnership(ObjectStore store, String fsUuid, String cluster) 
     register();
     List<ClusterHeartbeat> others = otherOwners();
     for (ClusterHeartbeat other : others) {
-      put(other.cluster + REVOKED);
+      put(other.cluster + REVOKED, ByteBuffer.allocate(1));
     }
     return !others.isEmpty();
   }
@@ -184,8 +230,8 @@ public record BucketOwnership(ObjectStore store, String fsUuid, String cluster) 
                 object -> object.key().substring(prefix.length()), ListedObject::modified));
   }
 
-  private void put(String name) throws ObjectStoreException {
-    store.putAndWait(prefix() + name, List.of(ByteBuffer.allocate(1)));
+  private void put(String name, ByteBuffer content) throws ObjectStoreException {
+    store.putAndWait(prefix() + name, List.of(content));
   }
 
   private String prefix() {

@@ -30,6 +30,7 @@ import java.util.stream.Stream;
 /** Real metaservers with a simulated log. Several clusters can share a network and a bucket. */
 public final class SimulatedCluster {
   private static final Path TMPFS = Path.of("/dev/shm");
+  private static final String IDENTITY = "identity.properties";
   private static final long CACHE_BYTES = 1 << 20;
 
   /**
@@ -82,6 +83,26 @@ public final class SimulatedCluster {
           }
         });
     return created;
+  }
+
+  /** Copies of the disks of all servers, each of which has all groups. */
+  public record Disks(List<String> identities, SimulatedRaft.Copy groups) {}
+
+  public Disks copyDisks() throws IOException {
+    List<String> identities = new ArrayList<>();
+    for (SimulatedServer server : servers) {
+      identities.add(Files.readString(server.config().dataDirectory().resolve(IDENTITY)));
+    }
+    return new Disks(identities, raft.copy());
+  }
+
+  /** Fills the disks of servers that have never run. */
+  public void putBack(Disks copy) throws IOException {
+    for (int i = 0; i < servers.size(); i++) {
+      Path root = servers.get(i).config().dataDirectory();
+      raft.putBack(copy.groups(), root);
+      Files.writeString(root.resolve(IDENTITY), copy.identities().get(i));
+    }
   }
 
   /** Creates a machine whose server joins the cluster when it is started. */

@@ -73,7 +73,7 @@ public record SimulatedMount(
     return connect(cluster, fileSystem, process, options, network, MountState.inMemory());
   }
 
-  static SimulatedMount connect(
+  public static SimulatedMount connect(
       SimulatedCluster cluster,
       String fileSystem,
       SimulatedProcess process,

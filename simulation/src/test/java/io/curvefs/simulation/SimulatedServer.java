@@ -10,6 +10,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** A machine that runs a real metaserver, and restarts it as a service manager does. */
@@ -21,6 +22,7 @@ public final class SimulatedServer extends Machine {
   private final MetaServerConfig config;
   private @Nullable MetaServer server;
   private MeterRegistry metrics;
+  private @Nullable Consumer<String> exits;
 
   SimulatedServer(SimulatedCluster cluster, String name, MetaServerConfig config) {
     super(cluster.simulation(), name);
@@ -47,19 +49,27 @@ public final class SimulatedServer extends Machine {
             directory -> DISK);
     metrics = SimulatedMeters.newRegistry(started);
     try {
-      server =
-          MetaServer.start(
-              config,
-              metrics,
-              () -> {},
-              message -> simulation.fail(name() + " must stop: " + message),
-              environment);
+      server = MetaServer.start(config, metrics, () -> {}, this::exit, environment);
     } catch (IOException e) {
       if (config.join().isEmpty()) {
         throw e;
       }
       simulation.trace(() -> "cannot join: " + e.getMessage());
       crash(RESTART_DELAY);
+    }
+  }
+
+  /** Makes the server stop for good when it must, which is otherwise a violation. */
+  public void onExit(Consumer<String> listener) {
+    exits = listener;
+  }
+
+  private void exit(String message) {
+    if (exits == null) {
+      simulation.fail(name() + " must stop: " + message);
+    } else {
+      exits.accept(message);
+      simulation.driver().spawn(this::stop);
     }
   }
 

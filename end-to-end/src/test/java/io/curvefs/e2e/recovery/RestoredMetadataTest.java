@@ -1,9 +1,11 @@
 package io.curvefs.e2e.recovery;
 
+import static io.curvefs.e2e.fixture.InProcessCommand.curvefs;
 import static java.nio.file.StandardOpenOption.APPEND;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Memcached;
 import io.curvefs.e2e.fixture.Mount;
@@ -14,6 +16,7 @@ import java.io.RandomAccessFile;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -32,6 +35,7 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(300)
 @Tag("long")
 class RestoredMetadataTest {
+  private static final String PUT_BACK = "rm -r metaserver-1 && mv copy metaserver-1";
   private static final int FILES = 3;
   private static final int LENGTH = (2 << 20) + 77;
 
@@ -102,7 +106,10 @@ class RestoredMetadataTest {
     RandomAccessFile open = new RandomAccessFile(lasting.path("log").toFile(), "rw");
     open.write(new byte[100]);
     open.getFD().sync();
-    withStoppedMetaserver("rm -r metaserver-1 && mv copy metaserver-1");
+    cluster.metaserver(1).stop();
+    Shell.bash(cluster.directory(), PUT_BACK);
+    curvefs("cluster", "rebuild", "--data-dir", cluster.dataDirectory(1), "--yes").ok();
+    cluster.startMetaserver(1);
 
     later.mount();
     Map<String, byte[]> written = new LinkedHashMap<>();
@@ -115,6 +122,8 @@ class RestoredMetadataTest {
     before.keySet().retainAll(after.keySet());
     assertThat(before).hasSizeGreaterThanOrEqualTo(FILES);
     assertThat(after).as("no object was overwritten").containsAllEntriesOf(before);
+    Await.until(
+        "the rebuilt tree", Duration.ofSeconds(60), () -> Files.exists(lasting.path("new-0")));
     requireAll(written, later, lasting);
 
     assertThatThrownBy(
@@ -124,10 +133,29 @@ class RestoredMetadataTest {
                 open.getFD().sync();
               }
             })
-        .as("its inode is another file's now")
+        .as("its inode is lost")
         .isInstanceOf(IOException.class);
     later.dropCaches();
     requireAll(written, later, lasting);
+  }
+
+  @Test
+  void without_a_rebuild_a_job_cannot_save_into_the_directories_of_another() throws IOException {
+    cluster.createFileSystem(Storage.BUCKET, "runs");
+    Mount ann = cluster.mount("runs");
+    withStoppedMetaserver("cp -a metaserver-1 copy");
+    Shell.bash(ann.root(), "mkdir ann-{1..24}");
+    withStoppedMetaserver(PUT_BACK);
+    Mount bob = cluster.mount("runs");
+    Shell.bash(bob.root(), "mkdir bob-{1..24}");
+
+    for (int task = 1; task <= 24; task++) {
+      Path saved = ann.path("ann-" + task + "/ann.pt");
+      assertThatThrownBy(() -> Files.createFile(saved)).isInstanceOf(IOException.class);
+    }
+
+    assertThat(Shell.bash(bob.root(), "find . -type f")).isEmpty();
+    assertThat(ann.log()).contains("returned to an earlier state");
   }
 
   private static void requireAll(Map<String, byte[]> written, Mount... mounts) throws IOException {

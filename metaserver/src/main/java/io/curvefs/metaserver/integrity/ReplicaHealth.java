@@ -2,18 +2,25 @@ package io.curvefs.metaserver.integrity;
 
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.node.DataDirectory;
+import io.curvefs.metaserver.node.RaftNames;
 import io.curvefs.metaserver.node.ServerMetrics;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.ReplicaWatcher;
+import io.curvefs.proto.DurableState;
+import io.curvefs.proto.DurableStates;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.ReplicaIntegrity;
 import io.curvefs.proto.ReplicaIntegrity.State;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.Executor;
 import java.util.function.LongConsumer;
@@ -30,6 +37,16 @@ public final class ReplicaHealth {
   private final Map<Integer, Long> committed;
   private final long startedMillis;
   private final NavigableMap<Integer, WatchedReplica> running = new ConcurrentSkipListMap<>();
+
+  /** The Raft names of the servers that have yet to say what they remember of this one, by id. */
+  private final Map<Integer, HostPort> awaited = new ConcurrentHashMap<>();
+
+  /** The most that any server remembers of each group's replica, from before this start. */
+  private final Map<Integer, DurableState> reportedEarlier = new ConcurrentHashMap<>();
+
+  /** The groups whose replicas have started empty since, so that no earlier report applies. */
+  private final Set<Integer> replaced = ConcurrentHashMap.newKeySet();
+
   private volatile DamageListener listener = (replica, problem) -> {};
 
   /** When the last complete verification of the logs began. Only the checks' thread uses it. */
@@ -76,6 +93,10 @@ public final class ReplicaHealth {
 
   /** Returns the watcher for a replica that is about to start. */
   public WatchedReplica watch(RaftGroupId group) {
+    if (!directory.has(group)) {
+      onEmptied(group);
+    }
+
     WatchedReplica replica =
         new WatchedReplica(
             this,
@@ -86,6 +107,11 @@ public final class ReplicaHealth {
             scheduler);
     running.put(group.value(), replica);
     return replica;
+  }
+
+  /** Records that a group's next replica is an empty one, which has lost nothing. */
+  public void onEmptied(RaftGroupId group) {
+    replaced.add(group.value());
   }
 
   /** Stops watching a replica that is about to be closed. */
@@ -170,6 +196,62 @@ public final class ReplicaHealth {
 
   Executor checks() {
     return checks;
+  }
+
+  /** Keeps the existing replicas from voting with each server until {@link #compare} for it. */
+  void awaitReportsOf(List<ServerInfo> servers) {
+    servers.forEach(server -> awaited.put(server.getId(), RaftNames.of(server)));
+  }
+
+  boolean awaitsReports() {
+    return !awaited.isEmpty();
+  }
+
+  boolean awaitsReportOf(HostPort member, RaftGroupId group) {
+    return awaited.containsValue(member) && !replaced.contains(group.value());
+  }
+
+  /**
+   * Stops the replicas that have started with less than this server once reported to another.
+   *
+   * @return false if a loss could not be recorded, so that the report must stay
+   */
+  boolean compare(int server, DurableStates report) {
+    if (report.getRaftTag().equals(directory.raftTag())) {
+      report
+          .getReplicasList()
+          .forEach(had -> reportedEarlier.merge(had.getGroup(), had, ReplicaHealth::later));
+    }
+    for (WatchedReplica replica : running.values()) {
+      try {
+        String loss = replica.markIfBehind();
+        if (loss != null) {
+          replica.onDamage(loss);
+        }
+      } catch (IOException e) {
+        replica.onDamage(String.valueOf(e.getMessage()));
+        return false;
+      }
+    }
+    awaited.remove(server);
+    return true;
+  }
+
+  private static DurableState later(DurableState one, DurableState other) {
+    return one.toBuilder()
+        .setTerm(Math.max(one.getTerm(), other.getTerm()))
+        .setIndex(Math.max(one.getIndex(), other.getIndex()))
+        .build();
+  }
+
+  DurableState reportedEarlier(RaftGroupId group) {
+    return replaced.contains(group.value())
+        ? DurableState.getDefaultInstance()
+        : reportedEarlier.getOrDefault(group.value(), DurableState.getDefaultInstance());
+  }
+
+  List<DurableState> durableStates() {
+    return running.values().stream().flatMap(replica -> replica.durableState().stream()).toList();
   }
 
   long committedElsewhere(RaftGroupId group) {

@@ -10,11 +10,13 @@ import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.store.RowStoreClosedException;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.CheckReplicas;
+import io.curvefs.proto.DurableState;
 import io.curvefs.proto.ReplicaIntegrity;
 import io.curvefs.proto.ReplicaIntegrity.State;
 import io.curvefs.runtime.flow.ByteRateLimiter;
 import io.curvefs.runtime.io.Checksums;
 import io.curvefs.runtime.io.LocalFiles;
+import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -22,6 +24,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.RejectedExecutionException;
@@ -85,6 +88,11 @@ public final class WatchedReplica implements ReplicaWatcher {
 
   private volatile boolean isStopped;
 
+  /** What the replica found on its disk; null until then. */
+  private volatile @Nullable DurableState opened;
+
+  private volatile boolean isBehind;
+
   /**
    * @param isNew whether the replica starts without rows
    * @param isDamaged whether the replica is already known to be damaged
@@ -102,6 +110,7 @@ public final class WatchedReplica implements ReplicaWatcher {
     this.scheduler = scheduler;
     this.startedNanos = scheduler.nanoTime();
     this.startedDamaged = isDamaged;
+
     ReplicaIntegrity.Builder first =
         isNew ? ReplicaIntegrity.newBuilder().setCopiedIndex(0) : read(file).toBuilder();
     this.result = first.setGroup(group.value()).build();
@@ -231,6 +240,53 @@ public final class WatchedReplica implements ReplicaWatcher {
 
   public boolean isStopped() {
     return isStopped;
+  }
+
+  @Override
+  public void onOpened(long term, long lastIndex) throws IOException {
+    opened = DurableState.newBuilder().setTerm(term).setIndex(lastIndex).build();
+    String loss = markIfBehind();
+    if (loss != null) {
+      throw new DamagedDataException(loss);
+    }
+  }
+
+  /**
+   * Returns what the replica has lost of the state that it reported before this server's start, or
+   * null. A loss is marked durably, because the next report replaces the evidence.
+   */
+  @Nullable String markIfBehind() throws IOException {
+    DurableState found = opened;
+    DurableState had = server.reportedEarlier(group);
+    if (found == null
+        || isStopped
+        || (found.getTerm() >= had.getTerm() && found.getIndex() >= had.getIndex())) {
+      return null;
+    }
+    isBehind = true;
+    String loss =
+        "%s has returned to an earlier state: it has term %d and entry %d, but another metaserver remembers term %d and entry %d"
+            .formatted(
+                file.getParent(), found.getTerm(), found.getIndex(), had.getTerm(), had.getIndex());
+    server.damaged().mark(group, loss);
+    return loss;
+  }
+
+  @Override
+  public boolean mayVoteWith(HostPort member) {
+    // In this order, because a report stops being awaited only after it has been compared.
+    return !server.awaitsReportOf(member, group) && !isBehind;
+  }
+
+  /** Returns nothing until the replica has started. */
+  Optional<DurableState> durableState() {
+    try {
+      return isStopped || !started.isDone()
+          ? Optional.empty()
+          : Optional.of(scheduler.join(started).durableState());
+    } catch (IllegalStateException e) { // it has stopped meanwhile
+      return Optional.empty();
+    }
   }
 
   @Override

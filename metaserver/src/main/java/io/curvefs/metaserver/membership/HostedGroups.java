@@ -11,6 +11,7 @@ import io.curvefs.metaserver.group.ForegroundLoad;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.group.RecentClones;
+import io.curvefs.metaserver.history.GroupHistory;
 import io.curvefs.metaserver.integrity.DamagedReplicas;
 import io.curvefs.metaserver.integrity.ReplicaHealth;
 import io.curvefs.metaserver.integrity.WatchedReplica;
@@ -69,6 +70,7 @@ public final class HostedGroups implements AutoCloseable {
   private final Predicate<SessionId> mayHaveLeases;
   private final IntPredicate hasEarlierHistory;
   private final Map<RaftGroupId, MetadataRaftGroup> groups = new ConcurrentHashMap<>();
+  private final Map<RaftGroupId, GroupHistory> histories = new ConcurrentHashMap<>();
   private final ForegroundLoad foreground;
   private final ReplicaHealth health;
   private volatile @Nullable RaftGroupReplica<CoordinatorOutcome> coordinatorGroup;
@@ -145,13 +147,16 @@ public final class HostedGroups implements AutoCloseable {
   @GuardedBy("this")
   private RaftGroupReplica<?> start(RaftGroupId id, List<HostPort> members, ReplicaWatcher watcher)
       throws IOException {
+    GroupHistory history =
+        new GroupHistory(host::formatVersion, () -> scheduler.random().nextLong());
+    histories.put(id, history);
     if (id.equals(RaftGroupId.COORDINATOR)) {
       RaftGroupReplica<CoordinatorOutcome> raft =
           host.startGroup(
               id,
               directory.group(id),
               members,
-              new CoordinatorStateMachine(),
+              history.recording(new CoordinatorStateMachine()),
               metrics.group(id),
               watcher);
       coordinatorGroup = raft;
@@ -169,7 +174,13 @@ public final class HostedGroups implements AutoCloseable {
           return replica.apply(entry, index, rows);
         };
     RaftGroupReplica<Outcome> raft =
-        host.startGroup(id, directory.group(id), members, applier, metrics.group(id), watcher);
+        host.startGroup(
+            id,
+            directory.group(id),
+            members,
+            history.recording(applier),
+            metrics.group(id),
+            watcher);
     MetadataRaftGroup group =
         new MetadataRaftGroup(
             raft,
@@ -249,6 +260,7 @@ public final class HostedGroups implements AutoCloseable {
   synchronized void replaceDamaged(RaftGroupId id, List<HostPort> members) throws IOException {
     if (!closed && health.damaged().repairable().contains(id)) { // it may have been resumed
       health.damaged().setAside(id);
+      health.onEmptied(id);
       host.deleteLog(id);
       ensure(id, members);
       health.damaged().onReplaced(id);
@@ -327,6 +339,7 @@ public final class HostedGroups implements AutoCloseable {
     if (raft == null) {
       return;
     }
+    histories.remove(id);
     health.unwatch(id);
     metrics.unregisterGroup(id);
     if (id.equals(RaftGroupId.COORDINATOR)) {
@@ -355,6 +368,11 @@ public final class HostedGroups implements AutoCloseable {
     }
     MetadataRaftGroup group = groups.get(id);
     return group == null ? null : group.raft();
+  }
+
+  /** Returns the history of the replica that {@link #raft} returns. */
+  public @Nullable GroupHistory history(RaftGroupId id) {
+    return histories.get(id);
   }
 
   /** Returns all Raft replicas, including the coordinator's. */

@@ -110,7 +110,7 @@ public final class LeadershipTransfer {
       case CHANGE_MEMBERS ->
           RaftMembershipChangeHandler.handle(
               scheduler, group, request.getChangeMembers(), () -> stepDown(group));
-      case SEAL, DERIVE, CAMPAIGN, CHECK, KIND_NOT_SET ->
+      case SEAL, DERIVE, CAMPAIGN, CHECK, SEEN, KIND_NOT_SET ->
           RpcErrors.failedWith(
               ErrorCode.BAD_REQUEST,
               "metaserver " + self.getId() + " does not support the request: upgrade it");

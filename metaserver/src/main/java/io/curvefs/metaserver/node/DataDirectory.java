@@ -568,6 +568,11 @@ public final class DataDirectory implements AutoCloseable {
     return root.resolve(GROUPS).resolve("log");
   }
 
+  /** Returns the file with another server's last report, which a rebuild moves aside too. */
+  public Path peerReport(int server) {
+    return root.resolve(GROUPS).resolve("peer-" + server);
+  }
+
   /** Whether it is certain that this server has never hosted the group. */
   public synchronized boolean isNew(RaftGroupId group) {
     String known = identity.getProperty(GROUPS_KNOWN);

@@ -148,6 +148,11 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
     return term;
   }
 
+  /** See {@link LogEntryApplier#beforeProposal}. */
+  LogEntry beforeProposal(LogEntry entry, long term) {
+    return replica.beforeProposal(entry, term, store);
+  }
+
   FreezePoints freezePoints() {
     return freezePoints;
   }

@@ -377,9 +377,9 @@ public final class JRaftHost implements RaftHost {
               new RaftGroupLogStorage(logStore, logNumber, metrics, watched, loggedOthers::set),
               new VerifiedSnapshotStorage(
                   options, peer(name).getEndpoint(), verifications, onDamage));
+      watcher.onOpened(files.storedTerm(), files.openedIndex());
       options.setServiceFactory(files);
-      node =
-          new JRaftNode(cluster + "-" + id, peer(name), files.log(), watcher.committedElsewhere());
+      node = new JRaftNode(cluster + "-" + id, peer(name), files.log(), watcher);
       init(id, directory, node, options);
       options.retainLog(id, node, files, logStore.directory());
     } catch (IOException e) {

@@ -51,6 +51,8 @@ final class JRaftNode extends NodeImpl {
   /** See {@link ReplicaWatcher#committedElsewhere}. */
   private final long committedElsewhere;
 
+  private final ReplicaWatcher watcher;
+
   private final Executor appendThread =
       new ThreadPoolExecutor(
           0,
@@ -66,10 +68,11 @@ final class JRaftNode extends NodeImpl {
   /** The mean size of the entries that were last refused, or 0 if none ever were. */
   private volatile int refusedEntryBytes;
 
-  JRaftNode(String group, PeerId self, RaftGroupLogStorage entries, long committedElsewhere) {
+  JRaftNode(String group, PeerId self, RaftGroupLogStorage entries, ReplicaWatcher watcher) {
     super(group, self);
     this.entries = entries;
-    this.committedElsewhere = committedElsewhere;
+    this.committedElsewhere = watcher.committedElsewhere();
+    this.watcher = watcher;
   }
 
   private static VarHandle replicatorsField() {
@@ -140,16 +143,18 @@ final class JRaftNode extends NodeImpl {
 
   @Override
   public Message handlePreVoteRequest(RequestVoteRequest request) {
-    return request.getLastLogIndex() < committedElsewhere
-        ? refusal()
-        : super.handlePreVoteRequest(request);
+    return mayVoteFor(request) ? super.handlePreVoteRequest(request) : refusal();
   }
 
   @Override
   public Message handleRequestVoteRequest(RequestVoteRequest request) {
-    return request.getLastLogIndex() < committedElsewhere
-        ? refusal()
-        : super.handleRequestVoteRequest(request);
+    return mayVoteFor(request) ? super.handleRequestVoteRequest(request) : refusal();
+  }
+
+  private boolean mayVoteFor(RequestVoteRequest request) {
+    PeerId candidate = PeerId.parsePeer(request.getServerId());
+    return request.getLastLogIndex() >= committedElsewhere
+        && (candidate == null || watcher.mayVoteWith(JRaftReplica.address(candidate)));
   }
 
   /** Has no term, so that it changes nothing at the candidate. */
@@ -160,7 +165,9 @@ final class JRaftNode extends NodeImpl {
   /** A node starts an election only after a majority has granted its pre-vote. */
   @Override
   public void handlePreVoteResponse(PeerId peer, long term, RequestVoteResponse response) {
-    if (!response.getGranted() || getLastLogIndex() >= committedElsewhere) {
+    if (!response.getGranted()
+        || (getLastLogIndex() >= committedElsewhere
+            && watcher.mayVoteWith(JRaftReplica.address(peer)))) {
       super.handlePreVoteResponse(peer, term, response);
     }
   }

@@ -19,7 +19,10 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.store.DerivedRows;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowSnapshot;
+import io.curvefs.metaserver.store.RowStoreClosedException;
+import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.metaserver.store.RowView;
+import io.curvefs.proto.DurableState;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.SnapshotTraffic;
 import io.curvefs.runtime.io.LocalFiles;
@@ -132,7 +135,13 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
   }
 
   @Override
-  public CompletableFuture<O> propose(LogEntry entry, long term) {
+  public CompletableFuture<O> propose(LogEntry proposed, long term) {
+    LogEntry entry;
+    try {
+      entry = machine.beforeProposal(proposed, term);
+    } catch (RowStoreClosedException | RowStoreFailedException e) {
+      return CompletableFuture.failedFuture(new NotLeaderException(null));
+    }
     RaftProposal<O> proposal = new RaftProposal<>(entry);
     Task task = new Task(ByteBuffer.wrap(entry.toByteArray()), proposal, term);
     gate.submit(proposal.outcome(), () -> enqueue(() -> node.apply(task), proposal.outcome()));
@@ -248,7 +257,7 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
     return leader == null || leader.isEmpty() ? Optional.empty() : Optional.of(address(leader));
   }
 
-  private static HostPort address(PeerId peer) {
+  static HostPort address(PeerId peer) {
     return HostPort.parse(peer.getEndpoint().toString());
   }
 
@@ -348,6 +357,16 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
         node.getLastLogIndex(),
         node.getLastCommittedIndex(),
         node.getLastAppliedLogIndex());
+  }
+
+  @Override
+  public DurableState durableState() {
+    // A leader may apply an entry before it has stored it, and an uncommitted one may be cut off.
+    return DurableState.newBuilder()
+        .setGroup(id.value())
+        .setTerm(files.storedTerm())
+        .setIndex(Math.min(node.getLastAppliedLogIndex(), entries.getLastLogIndex()))
+        .build();
   }
 
   @Override

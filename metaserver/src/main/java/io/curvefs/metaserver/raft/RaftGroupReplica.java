@@ -5,6 +5,7 @@ import io.curvefs.metaserver.store.DerivedRows;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.store.RowView;
+import io.curvefs.proto.DurableState;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.SnapshotTraffic;
 import io.curvefs.runtime.rpc.HostPort;
@@ -185,6 +186,9 @@ public interface RaftGroupReplica<O> extends AutoCloseable {
 
   /** Returns this replica's current Raft progress. */
   ReplicaRaftProgress position();
+
+  /** Returns a state that every later start must find on the disk. */
+  DurableState durableState();
 
   /** Describes the snapshots that are being copied from or to this replica. */
   SnapshotTraffic snapshotTraffic();

@@ -1,6 +1,7 @@
 package io.curvefs.metaserver.raft;
 
 import com.alipay.sofa.jraft.core.DefaultJRaftServiceFactory;
+import com.alipay.sofa.jraft.entity.LogEntry;
 import com.alipay.sofa.jraft.option.NodeOptions;
 import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.storage.LogStorage;
@@ -26,6 +27,7 @@ final class ReplicaFiles extends DefaultJRaftServiceFactory {
   private final RaftGroupLogStorage log;
   private final VerifiedSnapshotStorage snapshots;
   private final VoteFile vote;
+  private final long openedIndex;
 
   /**
    * @throws DamagedDataException if the parts show that the replica has lost entries
@@ -59,6 +61,22 @@ final class ReplicaFiles extends DefaultJRaftServiceFactory {
       RocksDbFiles.verifyManifest(snapshot.rows());
     }
     this.vote = new VoteFile(directory, last > 0);
+    this.openedIndex = last;
+    LogEntry newest = log.getEntry(log.getLastLogIndex());
+    if (newest != null && newest.getId().getTerm() > vote.storedTerm()) {
+      throw new DamagedDataException(
+          "%s is from term %d, but its Raft log has an entry of term %d"
+              .formatted(VoteFile.of(directory), vote.storedTerm(), newest.getId().getTerm()));
+    }
+  }
+
+  /** Returns the last index of the log or snapshot at the start. */
+  long openedIndex() {
+    return openedIndex;
+  }
+
+  long storedTerm() {
+    return vote.storedTerm();
   }
 
   ReplicaRowStore rows() {

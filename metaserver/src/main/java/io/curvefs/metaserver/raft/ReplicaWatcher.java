@@ -2,6 +2,7 @@ package io.curvefs.metaserver.raft;
 
 import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.proto.CheckReplicas;
+import io.curvefs.runtime.rpc.HostPort;
 import java.io.IOException;
 
 /**
@@ -47,5 +48,17 @@ public interface ReplicaWatcher {
    */
   default long committedElsewhere() {
     return 0;
+  }
+
+  /**
+   * Reports what the replica has found on its disk, before it sends or receives any message.
+   *
+   * @throws IOException a {@code DamagedDataException} if the replica is known to have had more
+   */
+  default void onOpened(long term, long lastIndex) throws IOException {}
+
+  /** Whether the replica may vote for another member, and count that member's vote. */
+  default boolean mayVoteWith(HostPort member) {
+    return true;
   }
 }

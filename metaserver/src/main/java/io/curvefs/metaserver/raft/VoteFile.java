@@ -22,6 +22,7 @@ import org.jspecify.annotations.Nullable;
 final class VoteFile implements RaftMetaStorage {
   private final Path file;
   private long term;
+  private volatile long storedTerm;
   private PeerId votedFor = PeerId.emptyPeer();
   private @Nullable NodeImpl node;
 
@@ -37,6 +38,7 @@ final class VoteFile implements RaftMetaStorage {
     if (mustExist || Files.exists(file)) {
       StablePBMeta stored = read(file);
       term = stored.getTerm();
+      storedTerm = term;
       if (!votedFor.parse(stored.getVotedfor())) {
         throw new DamagedDataException(file + " is corrupt");
       }
@@ -71,6 +73,7 @@ final class VoteFile implements RaftMetaStorage {
     votedFor = peer;
     try {
       write(file, term, votedFor);
+      storedTerm = term;
       return true;
     } catch (IOException e) {
       if (node != null) {
@@ -90,6 +93,11 @@ final class VoteFile implements RaftMetaStorage {
   @Override
   public boolean setVotedFor(PeerId peer) {
     return setTermAndVotedFor(term, peer);
+  }
+
+  /** Returns the term in the file. Any thread may call it. */
+  long storedTerm() {
+    return storedTerm;
   }
 
   @Override

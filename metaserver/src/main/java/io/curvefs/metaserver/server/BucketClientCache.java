@@ -115,7 +115,7 @@ final class BucketClientCache
     return of(attached.build());
   }
 
-  private BucketOwnership ownership(FileSystem fileSystem) throws IOException {
+  BucketOwnership ownership(FileSystem fileSystem) throws IOException {
     String cluster = clusterUuid.get();
     if (cluster.isEmpty()) {
       throw new ErrorCodeException(ErrorCode.BUSY, "the metaserver is still joining its cluster");

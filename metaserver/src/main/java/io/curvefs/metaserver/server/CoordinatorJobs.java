@@ -6,6 +6,7 @@ import io.curvefs.metaserver.coordinator.CoordinatorService;
 import io.curvefs.metaserver.coordinator.backup.BucketBackupJob;
 import io.curvefs.metaserver.coordinator.backup.BucketBackupRunner;
 import io.curvefs.metaserver.coordinator.backup.BucketHeartbeatJob;
+import io.curvefs.metaserver.coordinator.backup.HeartbeatContent;
 import io.curvefs.metaserver.coordinator.backup.ViewService;
 import io.curvefs.metaserver.coordinator.filesystem.CoordinatorJobRunner;
 import io.curvefs.metaserver.coordinator.filesystem.SmallWritesJob;
@@ -20,6 +21,7 @@ import io.curvefs.metaserver.coordinator.session.SessionExpiryJob;
 import io.curvefs.metaserver.coordinator.session.WriteBackEnabler;
 import io.curvefs.metaserver.coordinator.usage.UsageCollector;
 import io.curvefs.metaserver.coordinator.usage.UsageMetricsJob;
+import io.curvefs.metaserver.history.BucketWitness;
 import io.curvefs.metaserver.node.ServerMetrics;
 import io.curvefs.proto.BackupHold;
 import io.curvefs.proto.GroupInfo;
@@ -44,6 +46,7 @@ final class CoordinatorJobs {
       Coordinator coordinator,
       GroupLeaderRouter groupPort,
       BucketClientCache buckets,
+      BucketWitness witness,
       MetadataSnapshot.Source viewSource,
       List<GroupInfo> firstGroups,
       ClusterKeyStore keys,
@@ -116,11 +119,14 @@ final class CoordinatorJobs {
                 leaving,
                 scheduler,
                 scheduler.newScheduledPool("balance", 1)));
+    HeartbeatContent heartbeats =
+        fileSystem ->
+            witness.nextHeartbeat(fileSystem, coordinator.tables().cluster().getNextSession());
     BucketBackupJob bucketBackups =
         resources.add(
             new BucketBackupJob(
                 coordinator,
-                new BucketBackupRunner(coordinator, buckets, leaders, viewSource, work),
+                new BucketBackupRunner(coordinator, buckets, heartbeats, leaders, viewSource, work),
                 metrics.newBackupMetrics()::update,
                 scheduler::nanoTime,
                 resources.add(scheduler.newCachedPool("bucket-backup")),
@@ -132,6 +138,7 @@ final class CoordinatorJobs {
                 groupPort,
                 buckets,
                 bucketBackups,
+                heartbeats,
                 scheduler.newScheduledPool("bucket-heartbeat", 1),
                 resources.add(scheduler.newScheduledPool("bucket-heartbeat-call", 16))));
     service =

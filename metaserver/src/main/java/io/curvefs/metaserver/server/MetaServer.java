@@ -13,8 +13,11 @@ import io.curvefs.metaserver.gc.BlockingProposer;
 import io.curvefs.metaserver.gc.HoldReader;
 import io.curvefs.metaserver.gc.InlineBlockUploader;
 import io.curvefs.metaserver.gc.MaintenanceScheduler;
+import io.curvefs.metaserver.history.BucketWitness;
 import io.curvefs.metaserver.integrity.CheckCoordinator;
 import io.curvefs.metaserver.integrity.DamagedReplicas;
+import io.curvefs.metaserver.integrity.DurableStateReporter;
+import io.curvefs.metaserver.integrity.PeerWitness;
 import io.curvefs.metaserver.integrity.ReplicaHealth;
 import io.curvefs.metaserver.membership.ClusterJoiner;
 import io.curvefs.metaserver.membership.ClusterMap;
@@ -92,6 +95,7 @@ public final class MetaServer implements AutoCloseable {
   private static final int READER_THREADS_MIN = 4;
   private static final int PROBE_THREADS = 16;
   private static final int CONTROL_THREADS = 4;
+  private static final int WITNESS_THREADS = 16;
   private static final Duration HELLO_TIMEOUT = Duration.ofSeconds(1);
 
   /** Maximum number of concurrent cross-group transactions. Each mostly waits for the network. */
@@ -253,6 +257,10 @@ public final class MetaServer implements AutoCloseable {
     DamageHandler damageHandler =
         new DamageHandler(hosted, directory, resources.newPool("replica-stop", 1), fatal);
     health.setDamageListener(damageHandler);
+    PeerWitness peers = new PeerWitness(directory);
+    DurableStateReporter reporter =
+        new DurableStateReporter(self, directory, () -> servers.others(self.getId()), rpc, health);
+    reporter.recallAtStart(handshake.unresponsive());
     List<HostPort> raftPeers =
         config.peers().entrySet().stream()
             .map(peer -> servers.raftName(peer.getKey(), peer.getValue()))
@@ -314,6 +322,13 @@ public final class MetaServer implements AutoCloseable {
 
     BucketClientCache buckets =
         resources.add(new BucketClientCache(environment, directory::clusterUuid));
+    BucketWitness witness =
+        new BucketWitness(
+            new WitnessSources(buckets, heartbeats, map, leaders),
+            scheduler,
+            resources.add(scheduler.newElasticPool("bucket-witness", WITNESS_THREADS)),
+            evidence -> fatal.accept(rollbackAdvice(evidence, directory)));
+    HistoryGuard history = new HistoryGuard(hosted, map, witness);
     RunningWork work = new RunningWork();
     CoordinatorJobs coordinatorJobs =
         new CoordinatorJobs(
@@ -323,6 +338,7 @@ public final class MetaServer implements AutoCloseable {
             coordinator,
             groupPort,
             buckets,
+            witness,
             new MetadataSnapshot.Source(rpc, leaders),
             firstGroups(),
             keys,
@@ -336,10 +352,10 @@ public final class MetaServer implements AutoCloseable {
                 map::isInUse,
                 finisher,
                 work,
-                new CurrentBuckets(buckets::ofOwned, map, work),
+                new CurrentBuckets(row -> buckets.ofOwned(witness.verified(row)), map, work),
                 row ->
                     buckets.forDeletion(
-                        row,
+                        witness.verified(row),
                         () -> {
                           BlockingProposer.await(
                               scheduler, RaftGroupId.COORDINATOR, heartbeats.refresh());
@@ -425,9 +441,13 @@ public final class MetaServer implements AutoCloseable {
                         ? splitSteps.handle(steer)
                         : leadershipTransfer.handle(steer),
             health,
+            history,
             group -> leader(hosted.raft(group), servers, leaders.cachedLeader(group)),
             reserve,
             request -> {
+              if (request.getRecall() || request.hasDurable()) {
+                return witness(request, self, directory, peers);
+              }
               recordPeerAddress(request, directory, servers);
               return HelloReply.newBuilder()
                   .setClusterUuid(directory.clusterUuid())
@@ -468,6 +488,7 @@ public final class MetaServer implements AutoCloseable {
                     replies,
                     metrics::recordOverload));
     listener.reportProgressTo(coordinator::recordProgress);
+    reporter.start(resources.add(scheduler.newScheduledPool("peer-witness", 1)), peers::save);
     coordinatorJobs.start();
     maintenance.start();
     WatchSettingsRequest watch = WatchSettingsRequest.newBuilder().setServer(self.getId()).build();
@@ -483,6 +504,7 @@ public final class MetaServer implements AutoCloseable {
           heartbeats.start(
               beat,
               () -> {
+                history.startComparing();
                 hosted.retire(map.splits().retired(), backups::hasViewOf);
                 servers
                     .refused()
@@ -510,6 +532,27 @@ public final class MetaServer implements AutoCloseable {
     CrashPoint.armed()
         .ifPresent(where -> log.warn("fault injection: this metaserver will crash at {}", where));
     log.info("metaserver {} listens on {}", config.id(), config.listen());
+  }
+
+  private static String rollbackAdvice(String evidence, DataDirectory directory) {
+    return ("%s, as after the restore of a disk snapshot. If you still have the newer disk, start"
+            + " from it. To accept the loss of the later changes, run 'curvefs cluster rebuild"
+            + " --data-dir %s'; see 'Rolling back the metadata' in docs/operating/backup.md")
+        .formatted(evidence, directory.root());
+  }
+
+  /** Handles {@code HelloRequest.recall} and {@code durable}. */
+  private static HelloReply witness(
+      HelloRequest request, ServerInfo self, DataDirectory directory, PeerWitness peers) {
+    HelloReply.Builder reply = HelloReply.newBuilder().setServer(self);
+    if (request.hasServer() && request.getClusterUuid().equals(directory.clusterUuid())) {
+      if (request.getRecall()) {
+        reply.setRecalled(peers.recall(request.getServer().getId()));
+      } else {
+        peers.remember(request.getServer().getId(), request.getDurable());
+      }
+    }
+    return reply.build();
   }
 
   /** Opens the Raft logs, and replaces them with empty ones if they are damaged. */

@@ -19,6 +19,7 @@ import io.curvefs.metaserver.store.RowStoreClosedException;
 import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
 import io.curvefs.proto.BackupRequest;
+import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
@@ -70,6 +71,7 @@ record RequestDispatcher(
     BackupService backups,
     Function<ReconfigureGroupRequest, CompletableFuture<ReconfigureGroupReply>> reconfigure,
     ReplicaHealth health,
+    HistoryGuard history,
     Function<RaftGroupId, Optional<ServerInfo>> leaders,
     DiskReserve reserve,
     Function<HelloRequest, HelloReply> hello,
@@ -119,7 +121,8 @@ record RequestDispatcher(
             mutate.getTarget(),
             group -> {
               group.partitionRequests().count(mutate);
-              return namespace.mutate(group, mutate, deadline);
+              return history.afterComparison(
+                  group.id(), () -> namespace.mutate(group, mutate, deadline));
             });
       }
       case KEEP_OPEN -> {
@@ -145,10 +148,15 @@ record RequestDispatcher(
       case COORDINATE -> {
         CoordinateRequest coordinate = (CoordinateRequest) request;
         yield isForThisCluster(coordinate.getCluster())
-            ? withLeaderHint(RaftGroupId.COORDINATOR, leaders, () -> coordinator.handle(coordinate))
+            ? withLeaderHint(RaftGroupId.COORDINATOR, leaders, () -> coordinate(coordinate))
             : CompletableFuture.failedFuture(otherCluster());
       }
-      case HELLO -> CompletableFuture.completedFuture(greet((HelloRequest) request));
+      case HELLO -> {
+        HelloRequest greeting = (HelloRequest) request;
+        yield greeting.getRecall() // which reads a file
+            ? CompletableFuture.supplyAsync(() -> greet(greeting), control)
+            : CompletableFuture.completedFuture(greet(greeting));
+      }
       case BACKUP -> {
         BackupRequest backup = (BackupRequest) request;
         RaftGroupId group = new RaftGroupId(backup.getGroup());
@@ -162,7 +170,13 @@ record RequestDispatcher(
         RaftGroupId group = new RaftGroupId(steer.getGroup());
         yield isRetired.test(group)
             ? RpcErrors.failed(RpcErrors.retired(group))
-            : withLeaderHint(group, leaders, () -> reconfigure.apply(steer));
+            : withLeaderHint(
+                group,
+                leaders,
+                () ->
+                    steer.hasSeen()
+                        ? history.advance(group, steer.getSeen())
+                        : reconfigure.apply(steer));
       }
       case AUTHENTICATE, KEY ->
           RpcErrors.failedWith(
@@ -181,6 +195,19 @@ record RequestDispatcher(
                           .build(),
                   control);
     };
+  }
+
+  private CompletableFuture<CoordinateReply> coordinate(CoordinateRequest request) {
+    Supplier<CompletableFuture<CoordinateReply>> work =
+        () ->
+            request.hasOpenSession()
+                ? history.afterComparison(
+                    RaftGroupId.COORDINATOR,
+                    () -> coordinator.handle(history.withSessionFloor(request)))
+                : coordinator.handle(request);
+    return request.hasSeen()
+        ? history.serve(RaftGroupId.COORDINATOR, 0, request.getSeen(), work)
+        : work.get();
   }
 
   /** Every mount asks for the time, so that reply must not grow with the cluster. */
@@ -213,9 +240,16 @@ record RequestDispatcher(
 
   private <T extends MessageLite> CompletableFuture<T> inGroup(
       Target target, Function<MetadataRaftGroup, CompletableFuture<T>> work) {
-    return isForThisCluster(target.getCluster())
-        ? inGroup(target.getGroup(), work)
-        : CompletableFuture.failedFuture(otherCluster());
+    if (!isForThisCluster(target.getCluster())) {
+      return CompletableFuture.failedFuture(otherCluster());
+    }
+    return inGroup(
+        target.getGroup(),
+        group ->
+            target.hasSeen()
+                ? history.serve(
+                    group.id(), target.getFileSystem(), target.getSeen(), () -> work.apply(group))
+                : work.apply(group));
   }
 
   private <T extends MessageLite> CompletableFuture<T> inGroup(

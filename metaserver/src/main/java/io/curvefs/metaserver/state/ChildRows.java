@@ -77,6 +77,7 @@ public final class ChildRows {
         });
     heirs.forEach(this::divideFileSystem);
     changes.delete(SplitKeys.seal());
+    changes.delete(RowKeys.tenures()); // the parent's later leaders still change it
     changes.put(SplitKeys.foreignRowsMarker(), new byte[0]);
     changes.put(
         SplitKeys.ancestors(),

@@ -18,4 +18,12 @@ public interface LogEntryApplier<O> {
    * @throws IllegalStateException if an invariant is violated, which stops the replica
    */
   O apply(LogEntry entry, long index, WriteSet rows);
+
+  /**
+   * Returns the entry to append in place of a proposed one. Called on any thread of the leader,
+   * after it has applied the entries of all earlier terms.
+   */
+  default LogEntry beforeProposal(LogEntry entry, long term, RowView rows) {
+    return entry;
+  }
 }

@@ -13,6 +13,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class RowKeys {
   private static final byte APPLIED_INDEX = 0x01;
+  private static final byte TENURES = 0x04;
   static final byte INODE = 0x10;
   static final byte DENTRY = 0x20;
   static final byte CHUNK = 0x30;
@@ -81,6 +82,11 @@ public final class RowKeys {
 
   public static byte[] appliedIndex() {
     return new byte[] {APPLIED_INDEX};
+  }
+
+  /** Key of a group's {@code RecentTenures}. */
+  public static byte[] tenures() {
+    return new byte[] {TENURES};
   }
 
   public static byte[] inode(int fileSystem, long inode) {

@@ -5,8 +5,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.testing.FreePorts;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 
 /**
@@ -67,9 +70,25 @@ record ClusterTemplate(Path directory, List<HostPort> addresses, List<String> ac
 
   private void save(SupervisedCluster cluster, Age age) throws IOException {
     cluster.awaitReady();
+    // Read first, because the copies are not of one moment and none may remember a later one.
+    Map<Path, byte[]> reports = new HashMap<>();
+    for (int server : cluster.running()) {
+      for (int other : cluster.running()) {
+        if (other != server) {
+          Path report = cluster.peerReport(other, server);
+          cluster.await("a report", () -> Files.exists(report));
+          reports.put(
+              copy(age, server).resolve(cluster.data(server).relativize(report)),
+              Files.readAllBytes(report));
+        }
+      }
+    }
     for (int server : cluster.running()) {
       Directories.copy(cluster.data(server), copy(age, server));
       assertThat(StoredKind.unknownIn(copy(age, server))).as("files of no StoredKind").isEmpty();
+    }
+    for (Map.Entry<Path, byte[]> report : reports.entrySet()) {
+      Files.write(report.getKey(), report.getValue());
     }
   }
 

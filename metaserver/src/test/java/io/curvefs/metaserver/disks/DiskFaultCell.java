@@ -13,6 +13,7 @@ import io.curvefs.metaserver.rebuild.RebuildReport;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Comparator;
@@ -57,9 +58,11 @@ record DiskFaultCell(Situation situation, StoredKind kind, DiskFault fault) {
     }
   }
 
-  /** A single server cannot tell an old or empty data directory from the right one. */
+  /** A single server has no peers, and {@link RollbackCell} has its old data directory. */
   boolean exists() {
-    return fault.appliesTo(kind) && !(situation.servers == 1 && kind == StoredKind.DATA_DIRECTORY);
+    return fault.appliesTo(kind)
+        && !(situation.servers == 1
+            && (kind == StoredKind.DATA_DIRECTORY || kind == StoredKind.PEER_REPORT));
   }
 
   /**
@@ -81,6 +84,9 @@ record DiskFaultCell(Situation situation, StoredKind kind, DiskFault fault) {
     try {
       if (situation.hasLaggingPeer()) {
         Directories.copy(template.copy(Age.OLD, LAGGING), cluster.data(LAGGING));
+        for (int server = 1; server < LAGGING; server++) { // it has never been further
+          Files.deleteIfExists(cluster.peerReport(LAGGING, server));
+        }
       }
       if (situation.isRunning()) {
         damageRunning(template, cluster);
@@ -108,7 +114,7 @@ record DiskFaultCell(Situation situation, StoredKind kind, DiskFault fault) {
   private void damageStopped(ClusterTemplate template, SupervisedCluster cluster)
       throws IOException {
     damage(template, cluster);
-    // Only a running server can tell the others that they are behind.
+    // The lagging peer is as old as the copy, so only the third server knows of a later state.
     boolean needsWitness = kind == StoredKind.DATA_DIRECTORY && fault == DiskFault.OLD_COPY;
     if (situation.hasLaggingPeer() && !needsWitness) {
       cluster.start(LAGGING);
@@ -177,7 +183,8 @@ record DiskFaultCell(Situation situation, StoredKind kind, DiskFault fault) {
     Path root = cluster.data(situation.victim);
     Map<Path, Path> largest = new HashMap<>();
     for (Path entry : kind.in(root)) {
-      if (situation.servers > 1 || !entry.startsWith(root.resolve("groups/0"))) {
+      if (!entry.toString().endsWith(".new")
+          && (situation.servers > 1 || !entry.startsWith(root.resolve("groups/0")))) {
         largest.merge(
             kind == StoredKind.BOOKKEEPING || kind.isDirectory() ? entry : entry.getParent(),
             entry,

@@ -54,6 +54,7 @@ class DiskFaultTest {
           "ALONE_RUNNING/ROWS_TABLE/FLIPPED_BIT",
           "LAGGING_PEER_RUNNING/SNAPSHOT_TABLE/FLIPPED_BIT",
           "ONE_BIT/.*",
+          "ROLLBACK/(ALONE/(DATA|VOTE)|BEFORE_LAGGING_PEER/DATA)_DIRECTORY",
           "READ_ERROR/(ALONE/SNAPSHOT_MANIFEST|ALL_THREE/.*)",
           "POWER_CUT/ALONE/(TORN_RECORD|RECORD_WITH_ZEROED_END)");
 
@@ -147,6 +148,14 @@ class DiskFaultTest {
     for (StoredKind kind : ReadErrorCell.KINDS) {
       cells.add(new Cell("READ_ERROR/ALONE/" + kind, 1, true, new ReadErrorCell(kind)::run));
       cells.add(new Cell("READ_ERROR/ALL_THREE/" + kind, 3, true, new ReadErrorCell(kind)::run));
+    }
+    for (RollbackCell.Victims victims : RollbackCell.Victims.values()) {
+      for (StoredKind kind : RollbackCell.KINDS) {
+        RollbackCell cell = new RollbackCell(victims, kind);
+        if (cell.exists()) {
+          cells.add(new Cell("ROLLBACK/" + victims + "/" + kind, victims.servers, true, cell::run));
+        }
+      }
     }
     for (Situation situation : Situation.values()) {
       for (StoredKind kind : StoredKind.values()) {

@@ -18,6 +18,7 @@ enum StoredKind {
   LOG_LINK("groups/\\d+/log/CURRENT"),
   VOTE("groups/\\d+/vote/raft_meta"),
   MEMBERS("groups/\\d+/members"),
+
   CHECKED("groups/\\d+/checked"),
   ROWS_CURRENT("groups/\\d+/state/CURRENT"),
   ROWS_MANIFEST("groups/\\d+/state/MANIFEST-\\d+"),
@@ -38,7 +39,8 @@ enum StoredKind {
   GROUP_DIRECTORY("groups/\\d+"),
   ROWS_DIRECTORY("groups/\\d+/state"),
   SNAPSHOT_DIRECTORY("groups/\\d+/snapshot"),
-  VOTE_DIRECTORY("groups/\\d+/vote");
+  VOTE_DIRECTORY("groups/\\d+/vote"),
+  PEER_REPORT("groups/peer-\\d+(\\.new)?");
 
   private final Pattern path;
 

@@ -10,6 +10,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.backup.BackupWriter;
 import io.curvefs.metaserver.backup.MetadataSnapshot;
+import io.curvefs.metaserver.integrity.PeerWitness;
 import io.curvefs.metaserver.node.ClusterKeyConfig;
 import io.curvefs.metaserver.node.DiskSpace;
 import io.curvefs.metaserver.node.MetaServerConfig;
@@ -28,8 +29,10 @@ import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.GetInodes;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
+import io.curvefs.proto.HistoryPosition;
 import io.curvefs.proto.ListDirectory;
 import io.curvefs.proto.Lookup;
 import io.curvefs.proto.MoveReplicaRequest;
@@ -214,7 +217,7 @@ final class SupervisedCluster implements AutoCloseable {
     running.remove(server).server.close();
   }
 
-  private void await(String what, BooleanSupplier condition) {
+  void await(String what, BooleanSupplier condition) {
     Deadline deadline = Deadline.in(WAIT_MAX);
     long pauseNanos = PAUSE_NANOS_MAX / 32;
     while (true) {
@@ -383,6 +386,51 @@ final class SupervisedCluster implements AutoCloseable {
               .forEach(entry -> names.add(entry.getName().toStringUtf8()));
         });
     return names;
+  }
+
+  private CompletableFuture<ReadReply> readAfter(HistoryPosition seen) {
+    Target.Builder target =
+        Target.newBuilder().setGroup(DATA_GROUP).setFileSystem(FILE_SYSTEM_ID).setSeen(seen);
+    ReadRequest request =
+        ReadRequest.newBuilder()
+            .setTarget(target)
+            .setGetInodes(GetInodes.newBuilder().addIds(InodeId.ROOT.value()))
+            .build();
+    return leaders.call(
+        new RaftGroupId(DATA_GROUP),
+        RpcMethod.READ,
+        request,
+        ReadReply.class,
+        Deadline.in(WAIT_MAX));
+  }
+
+  /** Returns what a mount remembers of the data group after a request. */
+  HistoryPosition seenByMount() {
+    return readAfter(HistoryPosition.getDefaultInstance()).join().getPosition();
+  }
+
+  /** Whether the data group serves a mount that remembers a position. */
+  boolean serves(HistoryPosition seen) {
+    boolean isServed = attempt(readAfter(seen)).isPresent();
+    if (!isServed) {
+      assertThat(lastFailure).contains("has lost entry");
+    }
+    return isServed;
+  }
+
+  /** Returns the file in which a witness keeps the report of another server. */
+  Path peerReport(int server, int witness) {
+    return data(witness).resolve("groups/peer-" + server);
+  }
+
+  /** Waits until a witness has stored the present state of a server's data group. */
+  void awaitRemembered(int server, int witness) {
+    await(
+        "a report",
+        () ->
+            PeerWitness.read(peerReport(server, witness))
+                .getReplicasList()
+                .contains(dataReplica(server).durableState()));
   }
 
   /** Returns how many of the acknowledged files a lookup finds. The others must fail with EIO. */

@@ -160,6 +160,10 @@ final class ReplicaStateMachine<O> {
     queue.addAll(replies);
   }
 
+  LogEntry beforeProposal(LogEntry entry, long term) {
+    return applier.beforeProposal(entry, term, store);
+  }
+
   private O apply(LogEntry entry, long index, WriteSet rows) {
     try {
       O result = applier.apply(entry, index, rows);

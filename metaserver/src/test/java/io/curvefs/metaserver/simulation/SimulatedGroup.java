@@ -54,6 +54,11 @@ final class SimulatedGroup {
     return log;
   }
 
+  /** Returns all that the group has applied, as a copy of its members' disks would have it. */
+  RestoredGroup copy() {
+    return new RestoredGroup(log.newest(), term, members);
+  }
+
   List<HostPort> members() {
     return members;
   }

@@ -154,6 +154,26 @@ public final class SimulatedRaft {
     deriveHook.during(server);
   }
 
+  /** The state of all groups at one moment. */
+  public static final class Copy {
+    private final Map<RaftGroupId, RestoredGroup> groups = new HashMap<>();
+  }
+
+  public Copy copy() {
+    Copy copy = new Copy();
+    groups.forEach((id, group) -> copy.groups.put(id, group.copy()));
+    return copy;
+  }
+
+  /** Makes the replicas in a new data directory start from a copy. */
+  public void putBack(Copy copy, Path dataDirectory) throws IOException {
+    for (Map.Entry<RaftGroupId, RestoredGroup> group : copy.groups.entrySet()) {
+      Path directory = dataDirectory.resolve("groups/" + group.getKey());
+      Files.createDirectories(directory.resolve(DERIVED));
+      derived.put(directory, group.getValue());
+    }
+  }
+
   /** Returns the rows with which a new replica starts, unless it starts empty. */
   Optional<RestoredGroup> firstRows(SimulatedProcess server, Path directory) throws IOException {
     if (Files.exists(directory.resolve(DERIVED))) {

@@ -49,6 +49,7 @@ record SimulatedRaftHost(
       disks.put(directory, disk);
       Files.createDirectories(state);
     }
+    watcher.onOpened(0, disk.lastIndex);
     SimulatedReplica<O> replica =
         new SimulatedReplica<>(
             raft, group, config.name(), process, disk, applier, metrics, watcher);

@@ -18,6 +18,7 @@ import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.DurableState;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.SnapshotTraffic;
 import io.curvefs.runtime.rpc.HostPort;
@@ -244,7 +245,8 @@ final class SimulatedReplica<O> implements RaftGroupReplica<O> {
   }
 
   @Override
-  public CompletableFuture<O> propose(LogEntry entry, long term) {
+  public CompletableFuture<O> propose(LogEntry proposed, long term) {
+    LogEntry entry = isClosed ? proposed : machine.beforeProposal(proposed, term);
     CompletableFuture<O> outcome = new CompletableFuture<>();
     gate.submit(outcome, () -> append(new Proposal.Command(entry, outcome), term));
     return outcome;
@@ -443,6 +445,11 @@ final class SimulatedReplica<O> implements RaftGroupReplica<O> {
     long lastIndex = disk.lastIndex + (leadership == null ? 0 : leadership.uncommitted.size());
     return new ReplicaRaftProgress(
         leaderTerm() >= 0, newestTerm, lastIndex, commitIndex, store.checkpoint().index());
+  }
+
+  @Override
+  public DurableState durableState() {
+    return DurableState.newBuilder().setGroup(id().value()).setIndex(disk.lastIndex).build();
   }
 
   @Override

@@ -82,7 +82,7 @@ public final class RpcErrors {
   }
 
   /** Wraps a failure as {@link #failed} does. */
-  static CompletionException wrap(Throwable failure) {
+  public static CompletionException wrap(Throwable failure) {
     return new StacklessCompletionException(failure);
   }
 

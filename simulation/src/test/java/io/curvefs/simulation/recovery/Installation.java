@@ -39,6 +39,7 @@ import java.util.List;
 
 /** A cluster with a job, and what an admin does to it. Its methods run in the driver. */
 final class Installation {
+
   private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
 
   final SimulatedCluster cluster;
@@ -59,7 +60,7 @@ final class Installation {
             number, simulation.chance(0.5) ? 1 : 3, 2, LeasePeriods.DEFAULT));
   }
 
-  private Installation(
+  Installation(
       Simulation simulation,
       SimulatedNetwork network,
       SimulatedBucket bucket,

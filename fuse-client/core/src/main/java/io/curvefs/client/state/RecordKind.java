@@ -149,6 +149,10 @@ public enum RecordKind {
 
   /** A lock delegation that the session may hold: inode, the delegation's id. */
   LOCK_DELEGATION(47),
+  /** The file system's {@code restored_millis}, and 1 if the metaservers have lost a seen state. */
+  ERA(48),
+  /** The latest state seen in a Raft group in that era: group, index or 0, tenure. */
+  SEEN_POSITION(49),
 
   // ---- the host: 70 to 79 ----
 

@@ -65,6 +65,7 @@ public final class BucketBackupRunner implements BucketBackupJob.Runner {
   private final Semaphore streams;
   private final Coordinator coordinator;
   private final ObjectStoreProvider stores;
+  private final HeartbeatContent heartbeats;
   private final LeaderClient leaders;
   private final MetadataSnapshot.Source views;
   private final RunningWork running;
@@ -72,6 +73,7 @@ public final class BucketBackupRunner implements BucketBackupJob.Runner {
   public BucketBackupRunner(
       Coordinator coordinator,
       ObjectStoreProvider stores,
+      HeartbeatContent heartbeats,
       LeaderClient leaders,
       MetadataSnapshot.Source views,
       RunningWork running) {
@@ -79,6 +81,7 @@ public final class BucketBackupRunner implements BucketBackupJob.Runner {
     this.coordinator = coordinator;
     this.streams = coordinator.scheduler().newSemaphore(STREAMS_MAX, true);
     this.stores = stores;
+    this.heartbeats = heartbeats;
     this.leaders = leaders;
     this.views = views;
   }
@@ -170,7 +173,8 @@ public final class BucketBackupRunner implements BucketBackupJob.Runner {
 
     CompletedBackup run() throws IOException {
       // A broken bucket fails here, before it takes a stream, pauses writers or holds objects.
-      ownership.renew();
+      ownership.requireNotRevoked();
+      ownership.writeHeartbeat(heartbeats.next(fileSystem));
       List<BucketBackups.Listed> existing = bucket.listAll();
       // Leadership is checked after the listing, which therefore has no backup of a later leader.
       FileSystem current = requireCurrent();

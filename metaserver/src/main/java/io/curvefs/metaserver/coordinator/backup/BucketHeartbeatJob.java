@@ -41,6 +41,7 @@ public final class BucketHeartbeatJob extends PeriodicCoordinatorJob {
   private final JobStepRunner steps;
   private final ObjectStoreProvider buckets;
   private final BucketBackupJob backups;
+  private final HeartbeatContent content;
   private final Executor calls;
 
   /** The latest heartbeat of each file system that owns its objects. */
@@ -69,6 +70,7 @@ public final class BucketHeartbeatJob extends PeriodicCoordinatorJob {
       GroupLeaderClient groups,
       ObjectStoreProvider buckets,
       BucketBackupJob backups,
+      HeartbeatContent content,
       ScheduledExecutorService thread,
       Executor calls) {
     super(thread);
@@ -76,6 +78,7 @@ public final class BucketHeartbeatJob extends PeriodicCoordinatorJob {
     this.steps = new JobStepRunner(coordinator, groups, coordinator.scheduler());
     this.buckets = buckets;
     this.backups = backups;
+    this.content = content;
     this.calls = calls;
   }
 
@@ -129,7 +132,7 @@ public final class BucketHeartbeatJob extends PeriodicCoordinatorJob {
           || (status == Status.UNTRACKED && !fileSystem.getBucketBackup().hasTime())) {
         return Optional.of(status);
       }
-      ownership.writeHeartbeat();
+      ownership.writeHeartbeat(content.next(fileSystem));
       backups.reportLaterBackup(
           fileSystem,
           BackupHistory.findLater(ownership.store(), () -> currentRow(fileSystem)).orElse(""));

@@ -38,6 +38,11 @@ public final class IdFloors {
     return Math.max(requested, byClock);
   }
 
+  /** Returns a request's {@code id_min}, raised to the ids that a lost history has used. */
+  public static int above(int requested, int used) {
+    return requested < 0 ? requested : Math.max(requested, Math.min(used, SESSION_FLOOR_MAX));
+  }
+
   /**
    * Returns the change that creates a file system.
    *

@@ -13,8 +13,10 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
 import io.curvefs.proto.CacheServer;
+import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.GetRouting;
 import io.curvefs.proto.JobLoadReport;
 import io.curvefs.proto.MountCacheReport;
 import io.curvefs.proto.Routing;
@@ -124,8 +126,12 @@ public final class MetaClient implements AutoCloseable {
     this.timer = scheduler.newScheduledPool("meta-timer", 1);
     this.routes = new MountRoutingTable(servers);
     this.clock = new ClusterClock(scheduler, new ServerTimeClient(rpc, routes)::ask);
+    RpcTransport checked =
+        new HistoryCheckingTransport(
+            rpc, new SeenHistory(state, this::onHistoryLost), this::fetchRouting);
     this.leaders =
-        new LeaderClient(new PollSharingTransport(rpc, timer), routes::members, routes::has, timer);
+        new LeaderClient(
+            new PollSharingTransport(checked, timer), routes::members, routes::has, timer);
     MetaRequestMetrics requests = new MetaRequestMetrics(scheduler, registry);
     OpenFileTracker openFiles = new OpenFileTracker(state);
     this.kernelNames =
@@ -206,6 +212,19 @@ public final class MetaClient implements AutoCloseable {
             mappedFiles.pollCurrentGroups();
           }
         });
+  }
+
+  private CompletableFuture<CoordinateReply> fetchRouting() {
+    return leaders.coordinate(
+        CoordinateRequest.newBuilder()
+            .setCluster(ClusterIdTag.of(cluster()))
+            .setGetRouting(GetRouting.newBuilder().setFileSystem(fileSystem().getName())),
+        LeaderClient.ATTEMPT_TIMEOUT);
+  }
+
+  private void onHistoryLost() {
+    leases.invalidateAll();
+    sessions.heartbeatNow(); // its failure ends the waits for a session
   }
 
   /** Both children of a split inherit the session, and wait for its report. */
