@@ -5,6 +5,7 @@ import io.curvefs.cache.SharedCacheAccess;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileIoProvider;
+import io.curvefs.client.file.ServedData;
 import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.BlockSinkProvider;
 import io.curvefs.client.file.object.BucketBlockLoader;
@@ -22,6 +23,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.JournalClaimingObjectStore;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.runtime.simulation.SimulatedProcess;
+import io.curvefs.slice.FileSpans;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -150,6 +152,14 @@ public final class DataMount {
   /** Journals an open file's data without a mark, as when a save fills a block. */
   void makeDurable(InodeId file) throws IOException {
     data.find(file).makeDurable();
+  }
+
+  /** Makes the mount forget what it has served of an open file, as too many ranges do. */
+  public void forgetServedData(InodeId file, long dataVersion) {
+    ServedData served = data.find(file).served();
+    served.stop();
+    served.start(true);
+    served.onReplaced(FileSpans.ALL, dataVersion);
   }
 
   void bypassJournal(InodeId file, boolean bypasses) {

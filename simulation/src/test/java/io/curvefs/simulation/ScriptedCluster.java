@@ -231,11 +231,19 @@ public final class ScriptedCluster {
   }
 
   /** Cuts a process off from all servers, until the network is healed. */
-  void isolate(SimulatedProcess process) {
+  public void isolate(SimulatedProcess process) {
     for (SimulatedServer server : cluster.servers()) {
       cluster.network().block(process.name(), server.name());
       cluster.network().block(server.name(), process.name());
     }
+  }
+
+  public void heal() {
+    cluster.network().heal();
+  }
+
+  public SimulatedBucket bucket() {
+    return cluster.bucket();
   }
 
   /** Checks the tree, the link counts and the counters of all groups. */

@@ -11,7 +11,9 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.NavigableMap;
 import java.util.NavigableSet;
 import java.util.TreeMap;
@@ -64,6 +66,7 @@ public final class SimulatedBucket {
   private final List<Observer> deleteObservers = new ArrayList<>();
   private Faults faults = Faults.NONE;
   private CompletableFuture<Void> deleteStall = CompletableFuture.completedFuture(null);
+  private final Map<SimulatedProcess, CompletableFuture<Void>> putStalls = new HashMap<>();
   private int putsInFlight;
 
   public SimulatedBucket(Simulation simulation) {
@@ -83,6 +86,15 @@ public final class SimulatedBucket {
   /** Makes each new DELETE wait for the future before it is sent. */
   public void stallDeletesUntil(CompletableFuture<Void> end) {
     deleteStall = end;
+  }
+
+  /** Makes a process's new PUTs wait until the caller completes the returned future. */
+  public CompletableFuture<Void> stallPutsOf(SimulatedProcess process) {
+    return putStalls.computeIfAbsent(process, absent -> new CompletableFuture<>());
+  }
+
+  CompletableFuture<Void> putStall(SimulatedProcess process) {
+    return putStalls.getOrDefault(process, CompletableFuture.completedFuture(null));
   }
 
   CompletableFuture<Void> deleteStall() {

@@ -69,7 +69,9 @@ final class SimulatedObjectStore implements ObjectStore {
           .execute(() -> done.completeExceptionally(injected("writing " + key)));
     } else {
       Runnable respond = () -> process.after(latency()).execute(() -> done.complete(null));
-      bucket.putAfter(latency(), key, content.array(), process, respond);
+      bucket
+          .putStall(process)
+          .thenRun(() -> bucket.putAfter(latency(), key, content.array(), process, respond));
     }
     return done;
   }

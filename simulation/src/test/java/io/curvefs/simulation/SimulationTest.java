@@ -42,7 +42,7 @@ class SimulationTest {
           "writers.checked",
           "writers.log-checked",
           "writers.restored",
-          "writers.mapped-whole",
+          "writers.mapped",
           "rewrites.checked",
           "checkpoints.overwritten",
           "checkpoints.held",

@@ -4,7 +4,6 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.state.JournalCommitWatermarks;
-import io.curvefs.proto.Chunk;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Effect;
@@ -13,9 +12,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.slice.ChunkLayout;
-import io.curvefs.slice.VisibleExtents;
 import io.curvefs.slice.WriteOrder;
-import java.util.List;
 
 /**
  * Commits data uploaded to the object store, making it part of its file. This completes write(2) at
@@ -60,7 +57,10 @@ final class CommitObjectDataOperation {
           commit.getInlineBlocksList(),
           commit.getChunksList().stream().map(ChunkExtents::getExtentsList).toList());
     }
-    requireExpected(commit, inode, context);
+    // A retry that has come this far at another version was applied before, and changes nothing.
+    if (!commit.getRepeated() || commit.getKnownVersion() == inode.getDataVersion()) {
+      ServedDataChecks.requireExpected(commit.getExpected(), inode, context);
+    }
     CommitExtents.Builder planned =
         commit.toBuilder().clearIfVersion().clearExpected().setOrdered(context.ordersWrites(inode));
     for (ChunkExtents.Builder chunk : planned.getChunksBuilderList()) {
@@ -77,34 +77,18 @@ final class CommitObjectDataOperation {
         : MutationPlan.of(id, Effect.newBuilder().setCommitExtents(planned));
   }
 
-  /** A retry that has come this far at another version was applied before, and changes nothing. */
-  private static void requireExpected(
-      CommitExtents commit, Inode file, MutationPlanningContext context) throws ErrorCodeException {
-    if (commit.getExpected().getVersion() == file.getDataVersion()
-        || (commit.getRepeated() && commit.getKnownVersion() != file.getDataVersion())) {
-      return;
-    }
-    for (ChunkExtents expected : commit.getExpected().getChunksList()) {
-      Chunk chunk = context.chunk(file, expected.getIndex());
-      VisibleExtents visible =
-          VisibleExtents.of(chunk == null ? List.of() : chunk.getExtentsList());
-      for (Extent extent : expected.getExtentsList()) {
-        check(extent);
-        if (!visible.shows(extent)) {
-          throw new ErrorCodeException(ErrorCode.OVERWRITTEN);
-        }
-      }
-    }
-  }
-
   /** Plans a commit that applies only to the data version that it was planned on. */
   static MutationPlan unlessChanged(Inode file, CommitExtents.Builder commit) {
+    return unlessChanged(file, Effect.newBuilder().setCommitExtents(commit));
+  }
+
+  static MutationPlan unlessChanged(Inode file, Effect.Builder effect) {
     InodeId id = new InodeId(file.getId());
     SetAttributes.Builder condition =
         SetAttributes.newBuilder().setInode(id.value()).setBasedOn(file.getDataVersion());
     return MutationPlan.builder()
         .step(id, Effect.newBuilder().setSetAttributes(condition))
-        .step(id, Effect.newBuilder().setCommitExtents(commit))
+        .step(id, effect)
         .reply(id, null)
         .time(file.getCtime()) // so that the condition changes no timestamp
         .build();

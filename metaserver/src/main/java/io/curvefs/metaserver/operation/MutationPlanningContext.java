@@ -10,6 +10,7 @@ import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Effect;
+import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.HeldLocks;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Timestamp;
@@ -114,6 +115,14 @@ public interface MutationPlanningContext {
    * Whether a commit of journaled blocks would undo a later change. The file must be in this group.
    */
   boolean undoesLaterChange(Inode file, CommitExtents commit);
+
+  /**
+   * Whether it is certain that only the requesting session has changed some ranges of a local file
+   * since a data version.
+   */
+  default boolean isUntouched(Inode file, long since, List<FileSpan> spans) {
+    return since == file.getDataVersion();
+  }
 
   /** Whether an effect would give a file data that {@code curvefs gc} has given up. */
   boolean commitsGivenUpData(Effect effect);

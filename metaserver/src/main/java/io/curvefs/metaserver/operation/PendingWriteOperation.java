@@ -37,7 +37,8 @@ final class PendingWriteOperation {
     if (mark.getWrittenIn() == session) {
       planned.clearCheckedVersion();
     }
-    if (!JournalCommitWatermarks.acceptsPendingMark(inode, planned.build())) {
+    if (!JournalCommitWatermarks.acceptsPendingMark(inode, planned.build())
+        || (mark.hasServed() && !ServedDataChecks.areUntouched(mark.getServed(), inode, context))) {
       throw new ErrorCodeException(
           ErrorCode.WRONG_STATE, "inode " + id + " cannot take the mark: commit its blocks");
     }
@@ -52,8 +53,11 @@ final class PendingWriteOperation {
             .setHost(shortened(given.getHost()))
             .setMountPoint(shortened(given.getMountPoint()))
             .setAge(PendingAge.newBuilder().setTime(context.serverMillis()));
-    return MutationPlan.of(
-        id, Effect.newBuilder().setMarkPending(planned.setWrite(write).clearWritten()));
+    planned.setWrite(write).clearWritten().clearWrittenExactly().clearServed();
+    Effect.Builder effect = Effect.newBuilder().setMarkPending(planned);
+    return mark.hasServed()
+        ? CommitObjectDataOperation.unlessChanged(inode, effect)
+        : MutationPlan.of(id, effect);
   }
 
   static MutationPlan plan(DiscardPending discard, MutationPlanningContext context)

@@ -60,7 +60,7 @@ final class ChangeNoticeService {
       MetadataRaftGroup group, LeaderState leadership, MutateRequest request) {
     FileKey file = changedFile(request);
     if (file != null
-        && request.getCommit().hasExpected()
+        && (request.getCommit().hasExpected() || request.getCommit().getStagedCount() > 0)
         && leadership.opens().isOpenByOthers(file, sessionOf(request.getTarget()))) {
       byte[] applied = Objects.requireNonNull(group.rows().get(RowKeys.appliedIndex()));
       leadership.mergeGrace().beforeOverwrite(file, ByteBuffer.wrap(applied).getLong());
@@ -88,7 +88,14 @@ final class ChangeNoticeService {
       List<FileSpan> changed = NoticeBuilder.changedBytes(request, planned, after);
       leadership
           .recentChanges()
-          .add(file, writer.value(), previous, after.getDataVersion(), changed, isShared);
+          .add(
+              file,
+              writer.value(),
+              previous,
+              after.getDataVersion(),
+              changed,
+              NoticeBuilder.isExact(request, planned),
+              isShared);
     }
     if (!isShared) {
       return 0;
@@ -124,8 +131,13 @@ final class ChangeNoticeService {
             .recentChanges()
             .compare(file, request.getGetInodes().getCompared(), now.getDataVersion());
     if (verdict != Verdict.UNKNOWN || patience.hasPassed()) {
+      boolean isOverwritten =
+          leadership.recentChanges().isOverwritten(file, request.getGetInodes().getCompared());
       return CompletableFuture.completedFuture(
-          reply.toBuilder().setUntouched(verdict == Verdict.UNTOUCHED).build());
+          reply.toBuilder()
+              .setUntouched(verdict == Verdict.UNTOUCHED)
+              .setOverwritten(isOverwritten)
+              .build());
     }
     return group
         .scheduler()

@@ -73,6 +73,10 @@ final class MutationQueue {
           request.getCommit().getAppend() || request.getCommit().hasExpected()
               ? List.of(new Name(fs, request.getCommit().getInode(), ByteString.EMPTY))
               : List.of();
+      case MARK_PENDING ->
+          request.getMarkPending().hasServed()
+              ? List.of(new Name(fs, request.getMarkPending().getInode(), ByteString.EMPTY))
+              : List.of();
       default -> List.of(); // any mutation is correct without queueing
     };
   }

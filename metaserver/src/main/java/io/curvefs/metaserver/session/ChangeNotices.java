@@ -152,7 +152,7 @@ public final class ChangeNotices {
   @GuardedBy("this")
   private void queue(
       SessionId session, Watcher watcher, FileKey file, ChangeNotice notice, long number) {
-    watcher.add(file, notice);
+    watcher.add(file, notice, nanoTime.getAsLong());
     files
         .computeIfAbsent(file, absent -> new ChangedFile())
         .debts
@@ -197,7 +197,7 @@ public final class ChangeNotices {
     Watcher watcher = watchers.get(session);
     if (watcher != null && watcher.hasNotices()) {
       reply
-          .addAllNotices(watcher.send(++lastNumber))
+          .addAllNotices(watcher.send(++lastNumber, nanoTime.getAsLong()))
           .setNoticeNumber(lastNumber)
           .setHasMoreNotices(watcher.hasQueued());
     }

@@ -50,13 +50,25 @@ public final class NoticeBuilder {
       notice.setGrown(FileSpans.of(before.getLength(), newEnd));
     }
     notice.addAllOverwritten(overwritten.toList());
-    // The writer of a pending mark may have widened its ranges itself, and a reader may have got a
-    // journal's data from the shared cache before its commit.
-    boolean isJournaled = request.hasMarkPending() || request.getCommit().getStagedCount() > 0;
-    return notice
-        .setWidened(
-            overwritten.isWidened() || isJournaled || request.getCommitBlocks().getWidened())
-        .build();
+    boolean isWidened = overwritten.isWidened() || request.getCommitBlocks().getWidened();
+    return notice.setWidened(isWidened || mayNameOldBytes(request, before)).build();
+  }
+
+  /**
+   * The writer of a pending mark may have widened its ranges itself, and a commit of marked blocks
+   * repeats their change.
+   */
+  private static boolean mayNameOldBytes(MutateRequestOrBuilder request, Inode before) {
+    return request.hasMarkPending()
+        ? !request.getMarkPending().getWrittenExactly()
+        : request.getCommit().getStagedCount() > 0
+            && (before.getId() == 0 || before.getPendingCount() > 0);
+  }
+
+  /** Whether a request has itself written all of its {@link #changedBytes}. */
+  public static boolean isExact(MutateRequestOrBuilder request, Inode before) {
+    return (request.hasMarkPending() || (request.hasCommit() && !request.getCommit().getAppend()))
+        && !mayNameOldBytes(request, before);
   }
 
   /**

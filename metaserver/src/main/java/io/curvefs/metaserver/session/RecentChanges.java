@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -40,14 +41,21 @@ public final class RecentChanges {
     UNKNOWN
   }
 
-  private record Change(long version, List<FileSpan> spans, long bytes) {
-    static Change of(long version, List<FileSpan> first, List<FileSpan> second) {
+  /**
+   * @param certainAfter all bytes of the spans were written after this version; -1 if some may be
+   *     unchanged
+   */
+  private record Change(long version, long certainAfter, List<FileSpan> spans, long bytes) {
+    static Change of(long version, long certainAfter, List<FileSpan> first, List<FileSpan> second) {
       FileSpans both = new FileSpans();
       first.forEach(both::add);
       second.forEach(both::add);
       List<FileSpan> spans = both.toList();
       return new Change(
-          version, spans, spans.stream().mapToLong(span -> span.getEnd() - span.getBegin()).sum());
+          version,
+          both.isWidened() ? -1 : certainAfter,
+          spans,
+          spans.stream().mapToLong(span -> span.getEnd() - span.getBegin()).sum());
     }
 
     int weight() {
@@ -97,17 +105,22 @@ public final class RecentChanges {
       }
       Change first = changes.remove(smallest);
       Change next = changes.get(smallest);
-      Change both = Change.of(Math.max(first.version, next.version), first.spans, next.spans);
+      Change both =
+          Change.of(
+              Math.max(first.version, next.version),
+              Math.min(first.certainAfter, next.certainAfter),
+              first.spans,
+              next.spans);
       changes.set(smallest, both);
       weight += both.weight() - first.weight() - next.weight();
     }
 
-    boolean touches(WritesSince writes) {
+    Stream<Change> touching(WritesSince writes) {
       return bySession.entrySet().stream()
           .filter(writer -> !writes.getOwnSessionsList().contains(writer.getKey()))
           .flatMap(writer -> writer.getValue().stream())
           .filter(change -> change.version > writes.getVersion())
-          .anyMatch(change -> writes.getSpansList().stream().anyMatch(change::overlaps));
+          .filter(change -> writes.getSpansList().stream().anyMatch(change::overlaps));
     }
   }
 
@@ -147,6 +160,7 @@ public final class RecentChanges {
   /**
    * Records the change that has led from one data version to the next.
    *
+   * @param isExact whether all those bytes were written, and by this change
    * @param isShared whether another session has the file open
    */
   public synchronized void add(
@@ -155,13 +169,21 @@ public final class RecentChanges {
       long previous,
       long version,
       List<FileSpan> changed,
+      boolean isExact,
       boolean isShared) {
     ChangedFile known = shared.take(key);
     ChangedFile file =
         known != null ? known : Objects.requireNonNullElseGet(others.take(key), ChangedFile::new);
     file.cover(previous, version);
-    file.add(session, Change.of(version, changed, List.of()));
+    file.add(session, Change.of(version, isExact ? previous : -1, changed, List.of()));
     (known != null || isShared || file.bySession.size() > 1 ? shared : others).put(key, file);
+  }
+
+  /** Whether it is certain that another session has written a byte of a mount's writes since. */
+  public synchronized boolean isOverwritten(FileKey key, WritesSince writes) {
+    ChangedFile file = shared.files.getOrDefault(key, others.files.get(key));
+    return file != null
+        && file.touching(writes).anyMatch(change -> change.certainAfter >= writes.getVersion());
   }
 
   /** Compares a mount's writes with the other sessions' later changes, up to a data version. */
@@ -170,7 +192,7 @@ public final class RecentChanges {
       return Verdict.UNTOUCHED;
     }
     ChangedFile file = shared.files.getOrDefault(key, others.files.get(key));
-    if (file != null && file.touches(writes)) {
+    if (file != null && file.touching(writes).findAny().isPresent()) {
       return Verdict.TOUCHED;
     }
     return file != null && file.covers(writes.getVersion(), version)

@@ -5,12 +5,14 @@ import io.curvefs.proto.ChangeNotice;
 import io.curvefs.proto.Watch;
 import io.curvefs.slice.ContentChanges;
 import io.curvefs.slice.FileSpans;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -36,6 +38,9 @@ final class Watcher {
   /** The notices of the last response, which may have been lost. */
   private final Map<FileKey, ChangeNotice> sent = new LinkedHashMap<>();
 
+  /** When the first sync of each notice that is queued or sent began. */
+  private final Map<FileKey, Long> syncedAt = new HashMap<>();
+
   private long sentNumber;
 
   Watcher(long now) {
@@ -58,12 +63,16 @@ final class Watcher {
     return true;
   }
 
-  void add(FileKey file, ChangeNotice notice) {
+  void add(FileKey file, ChangeNotice notice, long now) {
+    if (notice.getSynced()) {
+      syncedAt.putIfAbsent(file, now);
+    }
     queued.merge(file, notice, ContentChanges::merge);
   }
 
   void onReceived(long number) {
     if (number == sentNumber) {
+      sent.keySet().stream().filter(file -> !queued.containsKey(file)).forEach(syncedAt::remove);
       sent.clear();
     }
   }
@@ -77,7 +86,7 @@ final class Watcher {
   }
 
   /** Returns the notices for a response. Each has all changes of its file so far. */
-  List<ChangeNotice> send(long number) {
+  List<ChangeNotice> send(long number, long now) {
     for (Iterator<Map.Entry<FileKey, ChangeNotice>> all = queued.entrySet().iterator();
         all.hasNext(); ) {
       Map.Entry<FileKey, ChangeNotice> next = all.next();
@@ -87,6 +96,16 @@ final class Watcher {
       }
     }
     sentNumber = number;
-    return List.copyOf(sent.values());
+    List<ChangeNotice> notices = new ArrayList<>();
+    sent.forEach((file, notice) -> notices.add(withSyncAge(notice, syncedAt.get(file), now)));
+    return notices;
+  }
+
+  private static ChangeNotice withSyncAge(ChangeNotice notice, @Nullable Long since, long now) {
+    return since == null || !notice.getSynced()
+        ? notice
+        : notice.toBuilder()
+            .setSyncAgeMillis(TimeUnit.NANOSECONDS.toMillis(now - since) + 1)
+            .build();
   }
 }

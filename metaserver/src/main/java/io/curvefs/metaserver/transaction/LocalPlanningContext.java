@@ -11,7 +11,9 @@ import io.curvefs.metaserver.operation.CrossGroupReadException;
 import io.curvefs.metaserver.operation.MutationPlanningContext;
 import io.curvefs.metaserver.operation.RowLockedException;
 import io.curvefs.metaserver.operation.ShortOfSpaceException;
+import io.curvefs.metaserver.session.RecentChanges;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
 import io.curvefs.metaserver.space.AllocationRequest;
 import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.FileLockRows;
@@ -28,12 +30,14 @@ import io.curvefs.proto.Deleter;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.Effect;
+import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.HeldLocks;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.Trashed;
 import io.curvefs.proto.VolumeStorage;
+import io.curvefs.proto.WritesSince;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeSet;
 import java.util.List;
@@ -214,6 +218,19 @@ public class LocalPlanningContext implements MutationPlanningContext {
   @Override
   public boolean ordersWrites(Inode file) {
     return file.hasHistory() || mayHavePendingWrites();
+  }
+
+  @Override
+  public boolean isUntouched(Inode file, long since, List<FileSpan> spans) {
+    WritesSince writes =
+        WritesSince.newBuilder()
+            .setVersion(since)
+            .addAllSpans(spans)
+            .addOwnSessions(session)
+            .build();
+    FileKey key = new FileKey(fileSystem, new InodeId(file.getId()));
+    return leadership.recentChanges().compare(key, writes, file.getDataVersion())
+        == RecentChanges.Verdict.UNTOUCHED;
   }
 
   @Override

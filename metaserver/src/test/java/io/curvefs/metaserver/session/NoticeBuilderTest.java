@@ -43,12 +43,15 @@ class NoticeBuilderTest {
   }
 
   @Test
-  void the_upload_of_a_journal_proves_no_overwrite_because_a_reader_may_have_its_data() {
+  void the_upload_of_marked_blocks_proves_no_overwrite_because_a_reader_may_have_its_data() {
     MutateRequest.Builder request = commit(0, 10, 5, false);
     assertThat(NoticeBuilder.of(request, file(100), true, file(100)).getWidened()).isFalse();
 
     request.getCommitBuilder().addStagedBuilder();
-    assertThat(NoticeBuilder.of(request, file(100), true, file(100)).getWidened()).isTrue();
+    assertThat(NoticeBuilder.of(request, file(100), true, file(100)).getWidened()).isFalse();
+
+    Inode marked = file(100).toBuilder().addPending(PendingWrite.getDefaultInstance()).build();
+    assertThat(NoticeBuilder.of(request, marked, true, file(100)).getWidened()).isTrue();
   }
 
   @Test

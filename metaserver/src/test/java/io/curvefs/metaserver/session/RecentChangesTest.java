@@ -21,7 +21,7 @@ class RecentChangesTest {
   private final RecentChanges changes = new RecentChanges();
 
   private void change(int session, long version, long begin, long end) {
-    changes.add(FILE, session, version - 1, version, List.of(FileSpans.of(begin, end)), true);
+    changes.add(FILE, session, version - 1, version, List.of(FileSpans.of(begin, end)), true, true);
   }
 
   private Verdict compare(long since, long now, long begin, long end) {
@@ -38,6 +38,25 @@ class RecentChangesTest {
     assertThat(compare(11, 13, 0, 100)).isEqualTo(UNTOUCHED);
     assertThat(compare(11, 13, 0, 101)).isEqualTo(TOUCHED);
     assertThat(compare(10, 13, 0, 100)).isEqualTo(TOUCHED);
+  }
+
+  private boolean isOverwritten(long since, long offset) {
+    WritesSince.Builder writes = WritesSince.newBuilder().setVersion(since).addOwnSessions(OWN);
+    return changes.isOverwritten(FILE, writes.addSpans(FileSpans.of(offset, offset + 1)).build());
+  }
+
+  @Test
+  void a_change_that_is_recorded_as_later_or_wider_than_it_was_proves_no_overwrite() {
+    for (int version = 1; version <= 17; version++) {
+      change(OTHER, version, 10 * version, 10 * version + 1);
+    }
+    changes.add(FILE, OTHER + OWN, 17, 18, List.of(FileSpans.of(500, 600)), false, true);
+
+    assertThat(isOverwritten(0, 10)).isTrue();
+    assertThat(isOverwritten(16, 170)).isTrue();
+    assertThat(compare(1, 18, 10, 11)).isEqualTo(TOUCHED);
+    assertThat(isOverwritten(1, 10)).isFalse();
+    assertThat(isOverwritten(0, 500)).isFalse();
   }
 
   @Test
@@ -72,7 +91,7 @@ class RecentChangesTest {
   void a_flood_of_new_files_displaces_only_files_that_are_not_shared() {
     change(OTHER, 11, 5, 6);
     for (int inode = 100; inode < 10_000; inode++) {
-      changes.add(new FileKey(1, new InodeId(inode)), OTHER, 0, 1, List.of(), false);
+      changes.add(new FileKey(1, new InodeId(inode)), OTHER, 0, 1, List.of(), true, false);
     }
 
     assertThat(compare(10, 11, 0, 1)).isEqualTo(UNTOUCHED);

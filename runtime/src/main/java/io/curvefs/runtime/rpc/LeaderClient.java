@@ -113,9 +113,22 @@ public final class LeaderClient {
       Class<T> replyType,
       Deadline deadline,
       Duration attemptTimeout) {
+    return call(group, method, request, replyType, deadline, attemptTimeout, () -> {});
+  }
+
+  /** Like the other overloads. The callback runs before each attempt is sent. */
+  public <T extends MessageLite> CompletableFuture<T> call(
+      RaftGroupId group,
+      RpcMethod method,
+      MessageLite request,
+      Class<T> replyType,
+      Deadline deadline,
+      Duration attemptTimeout,
+      Runnable beforeAttempt) {
     CompletableFuture<T> result = new CompletableFuture<>();
     RetryingCall<T> call =
-        new RetryingCall<>(group, method, request, replyType, deadline, attemptTimeout, result);
+        new RetryingCall<>(
+            group, method, request, replyType, deadline, attemptTimeout, beforeAttempt, result);
     call.attempt();
     if (isHeartbeat(request)) {
       timer.schedule(call::hedge, HEARTBEAT_HEDGE_DELAY.toMillis(), TimeUnit.MILLISECONDS);
@@ -156,6 +169,7 @@ public final class LeaderClient {
     private final Class<T> replyType;
     private final Deadline deadline;
     private final Duration attemptTimeout;
+    private final Runnable beforeAttempt;
     private final CompletableFuture<T> result;
     private int attempts;
     private int overloads;
@@ -179,6 +193,7 @@ public final class LeaderClient {
         Class<T> replyType,
         Deadline deadline,
         Duration attemptTimeout,
+        Runnable beforeAttempt,
         CompletableFuture<T> result) {
       this.group = group;
       this.method = method;
@@ -186,6 +201,7 @@ public final class LeaderClient {
       this.replyType = replyType;
       this.deadline = deadline;
       this.attemptTimeout = attemptTimeout;
+      this.beforeAttempt = beforeAttempt;
       this.result = result;
     }
 
@@ -209,6 +225,7 @@ public final class LeaderClient {
       }
       HostPort target = nextMember(known);
       attempted = target;
+      beforeAttempt.run();
       send(target)
           .whenComplete(
               (reply, failure) -> {

@@ -19,6 +19,8 @@ import io.curvefs.simulation.volumes.ScriptedVolume;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
@@ -64,6 +66,7 @@ final class ScriptedHosts {
   private final Storage storage;
   private final boolean isOld;
   private final @Nullable ScriptedVolume volume;
+  private final Map<SimulatedMount, DataMount> dataMounts = new HashMap<>();
   private int hosts;
 
   private ScriptedHosts(ScriptedCluster cluster, Storage storage, boolean isOld)
@@ -105,23 +108,38 @@ final class ScriptedHosts {
   }
 
   Host add(MetaOptions options) throws Exception {
-    SimulatedProcess process = cluster.simulation.newProcess("host" + ++hosts);
-    SimulatedMount mount = cluster.mount(process, options);
-    return new Host(mount, cluster.await(cluster.start(process, () -> attach(mount))));
+    return add(options, storage);
   }
 
-  private SimulatedKernel attach(SimulatedMount mount) throws IOException {
+  /** Adds a host that has a journal or none, unlike the others. */
+  Host add(Storage own) throws Exception {
+    return add(SimulatedMount.options(true, Scenario.LIVENESS_BOUND), own);
+  }
+
+  private Host add(MetaOptions options, Storage own) throws Exception {
+    SimulatedProcess process = cluster.simulation.newProcess("host" + ++hosts);
+    SimulatedMount mount = cluster.mount(process, options);
+    return new Host(mount, cluster.await(cluster.start(process, () -> attach(mount, own))));
+  }
+
+  private SimulatedKernel attach(SimulatedMount mount, Storage own) throws IOException {
     if (volume != null) {
       return volume.attach(mount);
     }
     AtomicReference<DataMount> data = new AtomicReference<>();
     SimulatedKernel kernel = new SimulatedKernel(mount.process(), isOld, () -> data.get().vfs());
     data.set(
-        storage == Storage.WRITE_BACK
+        own == Storage.WRITE_BACK
             ? DataMount.withJournal(
                 mount, kernel, null, new JournalDisk(cluster.simulation, "disk" + hosts))
             : new DataMount(mount, kernel));
+    dataMounts.put(mount, data.get());
     return kernel;
+  }
+
+  void forgetServedData(Host host) throws IOException {
+    long version = host.mount.namespace().lastKnown(file).dataVersion();
+    dataMounts.get(host.mount).forgetServedData(file, version);
   }
 
   /** Opens the file on a host, and fills so many pages with ones. */

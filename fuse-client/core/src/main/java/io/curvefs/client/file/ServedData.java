@@ -1,6 +1,7 @@
 package io.curvefs.client.file;
 
 import io.curvefs.proto.FileSpan;
+import java.util.OptionalLong;
 
 /**
  * Remembers what this host's programs have seen of one file, so that a commit can tell the bytes
@@ -40,6 +41,14 @@ public interface ServedData {
 
   /** Records that later writes follow all recorded changes, and so replace them entirely. */
   default void onSyncedElsewhere() {}
+
+  /**
+   * Records that {@link WriteKind#UNWATCHED} writes may follow the recorded changes too. Call it
+   * before {@link #onSyncedElsewhere}.
+   *
+   * @param earliest those before this time on the boot clock do not
+   */
+  default void onSyncMissed(OptionalLong earliest) {}
 
   /** Records that the file has no data from an offset on, at a data version. */
   default void onEndsAt(long length, long version) {}

@@ -8,6 +8,9 @@ public enum WriteKind {
   /** A write(2) of a program that can read the range, on a mount that knows of all syncs so far. */
   REWRITE,
 
+  /** Like {@link #REWRITE}, while other hosts' syncs may return without this mount's knowledge. */
+  UNWATCHED,
+
   /** Pages of a mapping, which a program has changed at some time since they were served. */
   MAPPED
 }

@@ -21,7 +21,7 @@ import org.slf4j.LoggerFactory;
 /**
  * Keeps a {@link PageSummary} of each page that the kernel has of a file that may be mapped. When
  * the kernel writes a page back, the summary shows which bytes a program has changed. It serves the
- * files whose commits merge nothing: those on volumes or with a write-back journal. Thread-safe.
+ * files whose commits merge nothing: those on volumes. Thread-safe.
  *
  * <p>Invariant: <b>a page's summary describes the kernel's copy, apart from writes through
  * mappings.</b> Every other change of that copy, such as a write(2), removes the summary. A page

@@ -305,20 +305,17 @@ public final class FileRequests {
       return new Written(at, bytes - src.remaining());
     }
     long at = write.offset;
-    if (!mayRepeatServedData(write, handle)) {
+    // Reads from the kernel's cache are not seen, so any descriptor that can read may have.
+    WriteKind kind =
+        write.usesPageCache && handle.isMappable()
+            ? files.remoteChanges.kindOfRewrite(files.get(write.handle).data)
+            : WriteKind.PLAIN;
+    if (kind == WriteKind.PLAIN) {
       return new Written(at, vfs.writes().write(write.handle, at, src));
     }
-    int bytes = vfs.writes().write(write.handle, at, src, WriteKind.REWRITE);
+    int bytes = vfs.writes().write(write.handle, at, src, kind);
     files.remoteChanges.afterRewrite(write.inode, at, at + bytes);
     return new Written(at, bytes);
-  }
-
-  /** Reads from the kernel's cache are not seen, so any descriptor that can read may have. */
-  private boolean mayRepeatServedData(Io write, CachedHandle handle) {
-    return write.usesPageCache
-        && !write.has(APPEND)
-        && handle.isMappable()
-        && files.remoteChanges.isFollowed(write.inode);
   }
 
   /** Serves close(2). */

@@ -161,7 +161,7 @@ final class OpenFiles {
     synchronized (stripes.of(file.data.inode())) {
       cached = pageCache.open(file.data.inode(), opened, saved);
       if (opened == null && cached.isMappable()) {
-        file.data.served().start(false);
+        file.data.served().start(true);
       }
     }
     return new FileHandle(

@@ -2,6 +2,7 @@ package io.curvefs.client.vfs;
 
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.ServedData;
+import io.curvefs.client.file.WriteKind;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.FileWatch;
@@ -16,6 +17,7 @@ import io.curvefs.proto.FileSpan;
 import io.curvefs.slice.FileSpans;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -61,7 +63,7 @@ final class RemoteChanges {
     watches.start(this::onNotice);
   }
 
-  private CompletableFuture<?> onNotice(ChangeNotice notice, boolean isLate) {
+  private CompletableFuture<?> onNotice(ChangeNotice notice, boolean isLate, long polledAt) {
     Attributes now = Attributes.of(notice.getFile());
     namespace.cacheIfNewer(now);
     ServedData served = servedData(now.id());
@@ -74,7 +76,10 @@ final class RemoteChanges {
       served.onChangedElsewhere(FileSpans.ALL, version, false);
     }
     boolean mayBeShorter = notice.getUnknown() || notice.getTruncated();
-    boolean isSynced = notice.getSynced() || isLate || mayBeShorter || !served.isTracked();
+    boolean isSynced = notice.getSynced() || mayBeShorter || !served.isTracked();
+    if (isSynced && (isLate || notice.getUnknown())) {
+      served.onSyncMissed(mayBeShorter ? OptionalLong.empty() : earliestSync(notice, polledAt));
+    }
     if (isSynced) {
       served.onSyncedElsewhere();
     }
@@ -88,6 +93,12 @@ final class RemoteChanges {
     return notices.add(notice, isLate);
   }
 
+  /** Allows the two clocks' rates to differ by a hundredth. */
+  private static OptionalLong earliestSync(ChangeNotice notice, long polledAt) {
+    long age = Duration.ofMillis(notice.getSyncAgeMillis()).toNanos();
+    return age == 0 ? OptionalLong.empty() : OptionalLong.of(polledAt - age - age / 100);
+  }
+
   private ServedData servedData(InodeId inode) {
     FileIo data = files.find(inode);
     return data == null ? ServedData.NONE : data.served();
@@ -95,9 +106,16 @@ final class RemoteChanges {
 
   // ---- requests ----
 
-  /** Whether this mount knows of every sync of another host in the range that it watches. */
-  boolean isFollowed(InodeId inode) {
-    return watches.watchOf(inode) != null && !isBehind(inode);
+  /** Returns the kind of a write(2) that may repeat served data. */
+  WriteKind kindOfRewrite(FileIo data) {
+    InodeId inode = data.inode();
+    if (watches.watchOf(inode) == null) {
+      return WriteKind.PLAIN;
+    }
+    if (!watches.isCurrent(inode)) {
+      return data.isInBucket() ? WriteKind.UNWATCHED : WriteKind.PLAIN;
+    }
+    return notices.isLate(inode) ? WriteKind.PLAIN : WriteKind.REWRITE;
   }
 
   /** Drops the pages of a write that may repeat bytes which another host has changed already. */

@@ -379,6 +379,61 @@ class MergedWritesTest extends OnLocalMount {
     assertThat(ByteBuffer.wrap(there.read(), 0, page)).isEqualTo(random(2, page));
   }
 
+  /** Makes the mount forget what it has served, as too many ranges do. */
+  private void forgetServedData() throws IOException {
+    ServedData served = Objects.requireNonNull(mount.data.find(file)).served();
+    served.stop();
+    served.start(true);
+    served.onReplaced(FileSpans.ALL, mount.namespace.lastKnown(file).dataVersion());
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void a_write_to_a_forgotten_range_fails_if_it_would_undo_an_unordered_change(boolean isEarlier)
+      throws Exception {
+    forgetServedData();
+    changeAlternately(4);
+    byte[] theirs = there.data.clone();
+    there.store(false);
+    if (isEarlier) {
+      there.commitUnsynced(here);
+    }
+    here.store(false);
+    there.sync();
+
+    assertThatIOException().isThrownBy(here::sync);
+    assertThatThrownBy(here::sync).hasMessageContaining("was dropped");
+    assertThat(Arrays.mismatch(there.read(), theirs)).isEqualTo(-1);
+  }
+
+  @Test
+  void a_write_to_a_forgotten_range_needs_one_commit_beside_another_or_after_its_sync()
+      throws IOException {
+    forgetServedData();
+    Arrays.fill(there.data, (byte) 7);
+    double commits = mount.requests("COMMIT");
+    here.write(0, 100);
+    there.write(100, 200);
+    there.sync();
+    here.write(100, 200);
+    here.sync();
+
+    assertThat(mount.requests("COMMIT") - commits).isEqualTo(1);
+    assertStored(original);
+  }
+
+  @Test
+  void two_hosts_may_write_the_same_data_to_a_forgotten_range() throws IOException {
+    forgetServedData();
+    Arrays.fill(here.data, (byte) 7);
+    Arrays.fill(there.data, (byte) 7);
+    here.store(false);
+    there.store(false);
+    there.sync();
+    here.sync();
+    assertStored(here.data.clone());
+  }
+
   @Test
   void the_writer_gets_a_sticky_error_if_the_served_data_is_gone() throws IOException {
     Extent served = mount.namespace.chunks(file, 0, 1).getChunks(0).getChunk().getExtents(0);

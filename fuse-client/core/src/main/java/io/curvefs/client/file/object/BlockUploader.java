@@ -212,6 +212,11 @@ public final class BlockUploader implements BlockSink {
       after = sendCommit(commit, session);
     } catch (ErrorCodeException e) {
       return handleRefusal(turn, e);
+    } catch (CommitMerger.MarksPendingException e) {
+      planner.commitAwaitsMarks(turn, e.marks());
+      return false;
+    } catch (CommitMerger.BaseLostException e) {
+      return dropUnmergeable(turn, e);
     } catch (AppendCopier.CopyFailedException e) {
       planner.commitPostponed(turn, e);
       return false;
@@ -244,8 +249,8 @@ public final class BlockUploader implements BlockSink {
   }
 
   /**
-   * Waits for the other mounts' appends that must be committed before this file's next block. The
-   * wait is short, so that an outage of another host does not occupy a background thread.
+   * Waits for the other mounts' data that must be committed before this file's next block. The wait
+   * is short, so that an outage of another host does not occupy a background thread.
    */
   private void awaitPredecessors() throws ErrorCodeException {
     List<PendingWrite> marks = planner.awaitedPredecessors();
@@ -263,9 +268,11 @@ public final class BlockUploader implements BlockSink {
   }
 
   private Attributes sendCommit(PendingCommit commit, @Nullable SessionId session)
-      throws ErrorCodeException, AppendCopier.CopyFailedException {
+      throws ErrorCodeException,
+          AppendCopier.CopyFailedException,
+          CommitMerger.MarksPendingException,
+          CommitMerger.BaseLostException {
     CommitMerger merger = new CommitMerger(store, inode, state.overlay(), commit);
-    merger.requireMergeable();
     for (int attempt = 1; ; attempt++) {
       try {
         return store
@@ -284,6 +291,27 @@ public final class BlockUploader implements BlockSink {
         }
       }
     }
+  }
+
+  /** Drops a commit's blocks with the sticky error. */
+  private boolean dropUnmergeable(
+      CommitOrder.Turn<PendingCommit> turn, CommitMerger.BaseLostException lost)
+      throws ErrorCodeException {
+    String cause =
+        "another host has written to the same range of inode "
+            + inode
+            + ", and the earlier data that a merge needs is gone: lock the range, or give each host"
+            + " whole pages";
+    ErrorCodeException error = new ErrorCodeException(ErrorCode.EIO, cause);
+    if (turn.content().isWriteThrough()) {
+      return handleRefusal(turn, error);
+    }
+    List<PendingBlock> dropped = planner.commitUnmergeable(turn, lost.mtime());
+    if (dropped.isEmpty()) {
+      return false;
+    }
+    listener.onUnmergeable(dropped, cause);
+    throw error;
   }
 
   /**

@@ -5,6 +5,7 @@ import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.ExpectedExtents;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileSpan;
+import io.curvefs.proto.ServedSpans;
 import io.curvefs.slice.FileSpans;
 import java.util.ArrayList;
 import java.util.List;
@@ -30,7 +31,8 @@ record CommitBases(Map<Integer, List<Part<WriteOrigin>>> chunks) {
         (index, bases) -> {
           for (Part<Optional<WriteOrigin>> part : bases.within(0, Long.MAX_VALUE)) {
             WriteOrigin base = part.value().orElse(WriteOrigin.NONE);
-            if (!base.equals(WriteOrigin.NONE)) {
+            // Without any data version, no change can be shown to be later than an unknown base.
+            if (!base.equals(WriteOrigin.NONE) && !base.equals(WriteOrigin.UNKNOWN)) {
               chunks
                   .computeIfAbsent(index, absent -> new ArrayList<>())
                   .add(new Part<>(part.begin(), part.end(), base));
@@ -43,7 +45,7 @@ record CommitBases(Map<Integer, List<Part<WriteOrigin>>> chunks) {
   private static void add(PendingBlock block, RangeMap<Optional<WriteOrigin>> written) {
     RangeMap<WriteOrigin> bases =
         Optional.ofNullable(block.bases()).orElseGet(() -> new RangeMap<>(WriteOrigin.NONE));
-    for (Extent extent : block.extents()) {
+    for (Extent extent : block.survivingExtents()) {
       FileSpan span = FileSpans.of(block.chunk(), extent);
       for (Part<WriteOrigin> part : bases.within(span.getBegin(), span.getEnd())) {
         boolean replaces = part.value().equals(WriteOrigin.NONE);
@@ -68,26 +70,56 @@ record CommitBases(Map<Integer, List<Part<WriteOrigin>>> chunks) {
     return extents;
   }
 
-  /** Returns the condition that no other mount has changed a known base, if there is any. */
-  Optional<ExpectedExtents> condition(ServedExtents served) {
-    ExpectedExtents.Builder expected = ExpectedExtents.newBuilder();
-    for (int index : chunks.keySet()) {
-      List<Extent> extents = extents(index);
-      if (!extents.isEmpty()) {
-        expected.addChunks(ChunkExtents.newBuilder().setIndex(index).addAllExtents(extents));
-      }
-    }
-    return all().stream()
-        .filter(part -> part.value().slice() != null)
-        .map(part -> part.value().version())
-        .min(Long::compare)
-        .map(oldest -> expected.setVersion(served.unchangedSince(oldest)).build());
+  /** See {@link ServedExtents#unordered}. */
+  CommitBases unordered(ServedExtents served, boolean hasAllNotices) {
+    Map<Integer, List<Part<WriteOrigin>>> left = new TreeMap<>();
+    chunks.forEach(
+        (index, parts) ->
+            left.put(
+                index,
+                parts.stream()
+                    .flatMap(part -> served.unordered(part, hasAllNotices).stream())
+                    .toList()));
+    return new CommitBases(left);
   }
 
-  /** Whether another mount has overwritten bytes whose base is unknown. */
-  boolean hasUnknownConflict(ServedExtents served) {
-    return all().stream()
-        .anyMatch(
-            part -> part.value().slice() == null && served.isOverwritten(part.begin(), part.end()));
+  /** Returns the condition that no other mount has changed a base, if there is any. */
+  Optional<ExpectedExtents> condition(ServedExtents served, List<Long> ownWriters) {
+    return spans(served, ownWriters)
+        .map(
+            spans -> {
+              ExpectedExtents.Builder expected =
+                  ExpectedExtents.newBuilder()
+                      .setVersion(spans.getVersion())
+                      .setServed(spans)
+                      .setIncomplete(all().stream().anyMatch(part -> part.value().slice() == null));
+              for (int index : chunks.keySet()) {
+                expected.addChunks(
+                    ChunkExtents.newBuilder().setIndex(index).addAllExtents(extents(index)));
+              }
+              return expected.build();
+            });
+  }
+
+  /** Like {@link #condition}, without the extents. */
+  Optional<ServedSpans> spans(ServedExtents served, List<Long> ownWriters) {
+    if (chunks.isEmpty()) {
+      return Optional.empty();
+    }
+    FileSpans spans = new FileSpans();
+    long oldest = Long.MAX_VALUE;
+    boolean isOverwritten = false;
+    for (Part<WriteOrigin> part : all()) {
+      spans.add(FileSpans.of(part.begin(), part.end()));
+      oldest = Math.min(oldest, part.value().version());
+      isOverwritten |=
+          part.value().slice() == null && served.isOverwritten(part.begin(), part.end());
+    }
+    return Optional.of(
+        ServedSpans.newBuilder()
+            .setVersion(isOverwritten ? -1 : served.unchangedSince(oldest))
+            .addAllSpans(spans.toList())
+            .addAllIgnoredWriters(ownWriters)
+            .build());
   }
 }

@@ -5,7 +5,6 @@ import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.object.AppendCopier.CopyFailedException;
 import io.curvefs.client.file.object.RangeMap.Part;
-import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStoreException;
@@ -13,19 +12,31 @@ import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.ExpectedExtents;
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.GetInodes;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.InlineBlock;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.PendingWrite;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.ServedSpans;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.proto.WritesSince;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.FileSpans;
 import io.curvefs.slice.VisibleExtents;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
+import java.io.Serial;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletionException;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -38,6 +49,10 @@ import org.slf4j.LoggerFactory;
  * which no further change can conflict with them. Otherwise the merged data is uploaded as a
  * <i>patch</i> on top of those extents, and the commit expects the data that it was merged with.
  * Each attempt allows more runs, so that a busy host cannot starve this one.
+ *
+ * <p>The data of other mounts' pending marks is not current data yet, so the commit first waits for
+ * it. If further marks have followed, it cuts all unchanged bytes instead where it can, so that
+ * their blocks lose only the changed ones.
  */
 final class CommitMerger {
   private static final Logger log = LoggerFactory.getLogger(CommitMerger.class);
@@ -45,6 +60,9 @@ final class CommitMerger {
   private static final int ATTEMPTS_MAX = 64;
   private static final int FIRST_RUNS_MAX = 64;
   private static final int RUNS_MAX = 1 << 16;
+
+  /** Well below the number of ranges that a chunk's history keeps for pending marks. */
+  private static final int RUNS_OVER_MARKS_MAX = 1 << 14;
 
   /** How much is compared at a time. */
   private static final int STEP_BYTES = 1 << 20;
@@ -60,6 +78,43 @@ final class CommitMerger {
   private int attempts;
   private int runsLeft;
   private boolean hasLostBase;
+  private Inode file = Inode.getDefaultInstance();
+
+  /** The other mounts' marks that this attempt has found, unless they are lost. */
+  private List<PendingWrite> marks = List.of();
+
+  /** The commit must be repeated once other mounts' marks have ended. */
+  static final class MarksPendingException extends Exception {
+    @Serial private static final long serialVersionUID = 1;
+
+    private final transient List<PendingWrite> marks;
+
+    MarksPendingException(List<PendingWrite> marks) {
+      super(null, null, false, false);
+      this.marks = marks;
+    }
+
+    List<PendingWrite> marks() {
+      return marks;
+    }
+  }
+
+  /** The commit would undo another mount's change, because a base is no longer known. */
+  static final class BaseLostException extends Exception {
+    @Serial private static final long serialVersionUID = 1;
+
+    private final transient Timestamp mtime;
+
+    BaseLostException(Timestamp mtime) {
+      super(null, null, false, false);
+      this.mtime = mtime;
+    }
+
+    /** Returns the file's modification time without the commit. */
+    Timestamp mtime() {
+      return mtime;
+    }
+  }
 
   CommitMerger(ObjectIoContext store, InodeId inode, WriteOverlay overlay, PendingCommit commit) {
     this.store = store;
@@ -68,33 +123,16 @@ final class CommitMerger {
     this.commit = commit;
   }
 
-  /** Fails if the commit would undo a change with which it cannot be merged. */
-  void requireMergeable() throws ErrorCodeException {
-    if (commit.bases().hasUnknownConflict(overlay.served())) {
-      throw baseLost();
-    }
-  }
-
-  private ErrorCodeException baseLost() {
-    return new ErrorCodeException(
-        ErrorCode.EIO,
-        "another host has written to the same range of inode "
-            + inode
-            + ", and the earlier data that a merge needs is gone: lock the range, or give each host"
-            + " whole pages");
-  }
-
-  /**
-   * Rewrites the request after the metaserver has rejected it with OVERWRITTEN.
-   *
-   * @throws ErrorCodeException EIO if a base is no longer known
-   */
-  void merge() throws ErrorCodeException, CopyFailedException {
+  /** Rewrites the request after the metaserver has rejected it with OVERWRITTEN. */
+  void merge() throws CopyFailedException, MarksPendingException, BaseLostException {
     commit.request().setRepeated(false); // no attempt was applied
     while (true) {
       deletePatches();
       if (attempts == ATTEMPTS_MAX) {
         throw new CopyFailedException(FileIo.keepsChanging(inode));
+      }
+      if (commit.blocks().get(0).isFinal()) {
+        throw new MarksPendingException(List.of()); // it was marked meanwhile, so build it anew
       }
       runsLeft = Math.min(RUNS_MAX, FIRST_RUNS_MAX << (4 * Math.min(3, attempts++)));
       try {
@@ -108,8 +146,52 @@ final class CommitMerger {
     }
     if (hasLostBase) {
       deletePatches();
-      throw baseLost();
+      throw new BaseLostException(file.getMtime());
     }
+  }
+
+  /** Omits the writes that may follow another host's sync, which only late notices can show. */
+  private CommitBases basesToMerge() throws ErrorCodeException {
+    if (!overlay.served().hasUnwatchedWrites()) {
+      return commit.bases();
+    }
+    store.meta().watches().awaitCurrent(inode);
+    return commit.bases().unordered(overlay.served(), store.meta().watches().isCurrent(inode));
+  }
+
+  /**
+   * Finds the marks whose data the merge must preserve, and returns the writers of the others. A
+   * mark that is left after a wait for it is lost.
+   */
+  private List<Long> findMarks() throws MarksPendingException {
+    PendingBlock first = commit.blocks().get(0);
+    Map<Boolean, List<PendingWrite>> isIgnored =
+        file.getPendingList().stream()
+            .filter(mark -> !mark.getAppended())
+            .collect(
+                Collectors.partitioningBy(
+                    mark ->
+                        store.meta().pendingWrites().holds(mark.getWriter())
+                            || first.predecessors().stream()
+                                .anyMatch(awaited -> isSame(awaited, mark))));
+    marks = isIgnored.getOrDefault(false, List.of());
+    if (!marks.isEmpty() && first.mergeWaits() == 0) {
+      throw awaitMarks();
+    }
+    runsLeft = marks.isEmpty() ? runsLeft : RUNS_OVER_MARKS_MAX;
+    return isIgnored.getOrDefault(true, List.of()).stream().map(PendingWrite::getWriter).toList();
+  }
+
+  private static boolean isSame(PendingWrite a, PendingWrite b) {
+    return a.getWriter() == b.getWriter() && a.getSequence() == b.getSequence();
+  }
+
+  private MarksPendingException awaitMarks() {
+    return new MarksPendingException(
+        file.getPendingList().stream()
+            .filter(mark -> !mark.getAppended())
+            .filter(mark -> !store.meta().pendingWrites().holds(mark.getWriter()))
+            .toList());
   }
 
   private static boolean isGone(Exception failure) {
@@ -129,17 +211,32 @@ final class CommitMerger {
     patchKeys.clear();
   }
 
-  private void rewriteRequest() throws IOException {
+  private void rewriteRequest() throws IOException, MarksPendingException {
+    CommitBases bases = basesToMerge();
     CommitExtents.Builder request = commit.request().clearChunks().clearInlineBlocks();
     ExpectedExtents.Builder expected = ExpectedExtents.newBuilder().setVersion(-1);
+    ServedSpans.Builder served = null;
+    FileSpans spans = new FileSpans();
     for (int index : commit.blocks().stream().map(PendingBlock::chunk).distinct().toList()) {
-      ChunkMerge chunk = new ChunkMerge(index);
-      chunk.run();
-      ChunkExtents.Builder added = ChunkExtents.newBuilder().setIndex(index);
-      if (added.addAllExtents(chunk.extents()).getExtentsCount() > 0) {
+      ChunkMerge chunk = new ChunkMerge(index, bases);
+      if (!chunk.bases.isEmpty()) {
+        ReadReply reply = store.meta().reads().chunks(inode, index, 1);
+        if (served == null) {
+          file = reply.getInodes(0);
+          served = ServedSpans.newBuilder().setVersion(file.getDataVersion());
+          served.addAllIgnoredWriters(findMarks());
+        }
+        chunk.run(reply);
+      }
+      ChunkExtents added = chunk.extents();
+      if (added.getExtentsCount() > 0) {
         request.addChunks(added);
       }
       expected.addChunks(ChunkExtents.newBuilder().setIndex(index).addAllExtents(chunk.expected));
+      chunk.expected.forEach(extent -> spans.add(FileSpans.of(index, extent)));
+    }
+    if (served != null && !spans.toList().isEmpty()) {
+      expected.setServed(served.addAllSpans(spans.toList()));
     }
     Set<Long> slices = new HashSet<>();
     request
@@ -176,7 +273,9 @@ final class CommitMerger {
   /** One attempt for one chunk. All offsets are within the chunk. */
   private final class ChunkMerge {
     private final int index;
-    private final List<Extent> written = new ArrayList<>();
+    private final List<Part<WriteOrigin>> bases;
+    private final List<Extent> knownBases;
+    private final List<PendingBlock> blocks;
     private final List<Extent> expected = new ArrayList<>();
     private final RangeMap<Boolean> isCut = new RangeMap<>(false);
     private final List<Extent> patches = new ArrayList<>();
@@ -186,51 +285,66 @@ final class CommitMerger {
 
     private final List<Extent.Builder> inPatch = new ArrayList<>();
 
-    ChunkMerge(int index) {
+    /** The ranges without a base in which the commit would replace other data. */
+    private final List<Part<WriteOrigin>> replaced = new ArrayList<>();
+
+    ChunkMerge(int index, CommitBases all) {
       this.index = index;
-      commit.blocks().stream()
-          .filter(block -> block.chunk() == index)
-          .forEach(block -> written.addAll(block.extents()));
+      this.bases = all.chunks().getOrDefault(index, List.of());
+      this.knownBases = all.extents(index);
+      this.blocks = commit.blocks().stream().filter(block -> block.chunk() == index).toList();
     }
 
-    void run() throws IOException {
-      List<Extent> bases = commit.bases().extents(index);
-      if (bases.isEmpty()) {
-        return;
-      }
+    void run(ReadReply reply) throws IOException, MarksPendingException {
       List<Extent> stored = new ArrayList<>();
-      for (IndexedChunk chunk : store.meta().reads().chunks(inode, index, 1).getChunksList()) {
+      for (IndexedChunk chunk : reply.getChunksList()) {
         if (chunk.getIndex() == index) {
           stored.addAll(chunk.getChunk().getExtentsList());
         }
       }
       VisibleExtents current = VisibleExtents.of(stored);
-      VisibleExtents served = VisibleExtents.of(bases);
-      VisibleExtents own = VisibleExtents.of(written);
+      VisibleExtents served = VisibleExtents.of(knownBases);
+      VisibleExtents own =
+          VisibleExtents.of(blocks.stream().flatMap(block -> block.extents().stream()).toList());
       RangeMap<Boolean> differs = new RangeMap<>(false);
-      for (Extent base : bases) {
+      for (Extent base : knownBases) {
         for (Extent piece : current.withHoles(base.getChunkOffset(), end(base))) {
-          if (VisibleExtents.hasSameData(base, piece)) {
+          if (marks.isEmpty() && VisibleExtents.hasSameData(base, piece)) {
             expected.add(piece);
           } else {
             differs.put(piece.getChunkOffset(), end(piece), true);
           }
         }
       }
+      RangeMap<Boolean> isGone = new RangeMap<>(false);
       for (Part<Boolean> part : differs.within(0, ChunkLayout.CHUNK_BYTES)) {
         for (int from = (int) part.begin(); part.value() && from < part.end(); from += STEP_BYTES) {
           int to = (int) Math.min(part.end(), from + STEP_BYTES);
           byte[] base = readBase(served, from, to);
-          if (base != null
-              && mergeRange(from, base, read(own, from, to), read(current, from, to))) {
+          if (base == null) {
+            isGone.put(start() + from, start() + to, true);
+          } else if (!marks.isEmpty()) {
+            cutOverMarks(from, base, read(own, from, to));
+          } else if (mergeRange(from, base, read(own, from, to), read(current, from, to))) {
             expected.addAll(current.withHoles(from, to));
           }
         }
       }
+      for (Part<WriteOrigin> base : bases) {
+        for (Part<Boolean> part : isGone.within(base.begin(), base.end())) {
+          if (part.value() || base.value().slice() == null) {
+            addWithoutBase(new Part<>(part.begin(), part.end(), base.value()), current);
+          }
+        }
+      }
+      hasLostBase = hasLostBase || undoesChange(own, current);
       uploadPatch();
     }
 
-    /** Without a notice of the range, it is compaction that has replaced a missing object. */
+    private long start() {
+      return (long) index * ChunkLayout.CHUNK_BYTES;
+    }
+
     private byte @Nullable [] readBase(VisibleExtents served, int from, int to) throws IOException {
       try {
         return read(served, from, to);
@@ -238,31 +352,113 @@ final class CommitMerger {
         if (!isGone(e)) {
           throw e;
         }
-        long start = (long) index * ChunkLayout.CHUNK_BYTES;
-        hasLostBase |= overlay.served().isOverwritten(start + from, start + to);
         return null;
+      }
+    }
+
+    private void addWithoutBase(Part<WriteOrigin> part, VisibleExtents current)
+        throws MarksPendingException {
+      if (!marks.isEmpty()) {
+        throw awaitMarks();
+      }
+      replaced.add(part);
+      expected.addAll(
+          current.withHoles((int) (part.begin() - start()), (int) (part.end() - start())));
+    }
+
+    /**
+     * Whether another mount has certainly written other data to a range without a base. Different
+     * extents prove nothing, because compaction replaces them too.
+     */
+    private boolean undoesChange(VisibleExtents own, VisibleExtents current) throws IOException {
+      for (int at = 0; at < replaced.size(); at += FileSpans.SPANS_MAX) {
+        List<Part<WriteOrigin>> some =
+            replaced.subList(at, Math.min(replaced.size(), at + FileSpans.SPANS_MAX));
+        if (isOverwritten(some)) {
+          List<Part<WriteOrigin>> different = new ArrayList<>();
+          for (Part<WriteOrigin> part : some) {
+            if (differs(part, own, current)) {
+              different.add(part);
+            }
+          }
+          if (different.size() == some.size()
+              || (!different.isEmpty() && isOverwritten(different))) {
+            return true;
+          }
+        }
+      }
+      return false;
+    }
+
+    private boolean differs(Part<WriteOrigin> part, VisibleExtents own, VisibleExtents current)
+        throws IOException {
+      int end = (int) (part.end() - start());
+      for (int from = (int) (part.begin() - start()); from < end; from += STEP_BYTES) {
+        int to = Math.min(end, from + STEP_BYTES);
+        if (!Arrays.equals(read(own, from, to), read(current, from, to))) {
+          return true;
+        }
+      }
+      return false;
+    }
+
+    /** The leader knows the changes whose notices are still to come. */
+    private boolean isOverwritten(List<Part<WriteOrigin>> parts) throws ErrorCodeException {
+      WritesSince.Builder writes =
+          WritesSince.newBuilder().addOwnSessions(store.meta().pendingWrites().session());
+      blocks.stream()
+          .map(block -> block.basis().session())
+          .distinct()
+          .forEach(writes::addOwnSessions);
+      for (Part<WriteOrigin> part : parts) {
+        if (overlay.served().isOverwritten(part.begin(), part.end())) {
+          return true;
+        }
+        writes.addSpans(FileSpans.of(part.begin(), part.end()));
+        writes.setVersion(Math.max(writes.getVersion(), part.value().version()));
+      }
+      GetInodes.Builder get = GetInodes.newBuilder().addIds(inode.value()).setCompared(writes);
+      return store
+          .meta()
+          .reads()
+          .read(inode, ReadRequest.newBuilder().setGetInodes(get))
+          .getOverwritten();
+    }
+
+    private void cutOverMarks(int from, byte[] base, byte[] own) throws MarksPendingException {
+      if (!tryCut(from, base, own)) {
+        throw awaitMarks();
       }
     }
 
     /** Returns whether the result depends on the current data. */
     private boolean mergeRange(int from, byte[] base, byte[] own, byte[] current)
         throws IOException {
-      int runs = 0;
       boolean undoes = false;
       for (int i = 0; i < own.length; i++) {
         if (own[i] != base[i]) {
-          runs += i == 0 || own[i - 1] == base[i - 1] ? 1 : 0;
           current[i] = own[i];
         }
         undoes |= current[i] != own[i];
       }
-      if (!undoes) {
-        return true;
+      if (undoes && tryCut(from, base, own)) {
+        return false;
       }
-      commit.blocks().forEach(PendingBlock::markMerged);
-      if (runs > runsLeft) {
+      if (undoes) {
         addToPatch(from, current);
-        return true;
+      }
+      return true;
+    }
+
+    /** Cuts the unchanged bytes out of the commit, unless that leaves too many runs. */
+    private boolean tryCut(int from, byte[] base, byte[] own) {
+      commit.blocks().forEach(PendingBlock::markMerged);
+      int runs = 0;
+      for (int i = 0; i < own.length; i++) {
+        runs += own[i] != base[i] && (i == 0 || own[i - 1] == base[i - 1]) ? 1 : 0;
+      }
+      if (runs > runsLeft) {
+        return false;
       }
       runsLeft -= runs;
       for (int at = 0; at < own.length; ) {
@@ -274,7 +470,7 @@ final class CommitMerger {
           at++;
         }
       }
-      return false;
+      return true;
     }
 
     private void addToPatch(int from, byte[] data) throws IOException {
@@ -302,18 +498,28 @@ final class CommitMerger {
       patch.reset();
     }
 
-    /** Returns the extents to commit, oldest first. */
-    List<Extent> extents() {
-      List<Extent> extents = new ArrayList<>();
-      for (Extent extent : written) {
-        for (Part<Boolean> part : isCut.within(extent.getChunkOffset(), end(extent))) {
-          if (!part.value()) {
-            extents.add(VisibleExtents.part(extent, (int) part.begin(), (int) part.end()));
+    /** Returns the extents to commit, oldest first. The patches count as the last block's. */
+    ChunkExtents extents() {
+      ChunkExtents.Builder added = ChunkExtents.newBuilder().setIndex(index);
+      for (int i = 0; i < blocks.size(); i++) {
+        PendingBlock block = blocks.get(i);
+        int before = added.getExtentsCount();
+        for (Extent extent : block.survivingExtents()) {
+          for (Part<Boolean> part : isCut.within(extent.getChunkOffset(), end(extent))) {
+            if (!part.value()) {
+              added.addExtents(VisibleExtents.part(extent, (int) part.begin(), (int) part.end()));
+            }
           }
         }
+        if (i == blocks.size() - 1 && !block.isSuperseded()) {
+          added.addAllExtents(patches);
+        }
+        if (!commit.isWriteThrough() && added.getExtentsCount() > before) {
+          added.addOrigins(
+              block.journalOrigin().toBuilder().setExtents(added.getExtentsCount() - before));
+        }
       }
-      extents.addAll(patches);
-      return extents;
+      return added.build();
     }
   }
 

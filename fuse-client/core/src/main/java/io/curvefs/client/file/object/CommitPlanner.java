@@ -12,6 +12,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.PendingWrite;
+import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.AppendPlacement;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -231,7 +232,12 @@ final class CommitPlanner {
     PendingCommit commit =
         PendingCommit.of(inode, blocks, overlay.attributes.get(), overlay.changes().changed());
     chunks.passGenerationTo(commit.request()::setGeneration);
-    commit.bases().condition(overlay.served).ifPresent(commit.request()::setExpected);
+    if (!commit.bases().chunks().isEmpty()) {
+      commit
+          .bases()
+          .condition(overlay.served, store.ownWriters(inode, blocks))
+          .ifPresent(commit.request()::setExpected);
+    }
     return commit;
   }
 
@@ -281,6 +287,33 @@ final class CommitPlanner {
     synchronized (lock) {
       lostRaces++;
       turn.close();
+    }
+  }
+
+  /** Records that a commit was rejected, and can be merged only after other mounts' marks. */
+  void commitAwaitsMarks(Turn<PendingCommit> turn, List<PendingWrite> marks) {
+    synchronized (lock) {
+      turn.content().blocks().get(0).mergeAfter(marks);
+      turn.close();
+    }
+  }
+
+  /**
+   * Records that a commit of journaled blocks cannot be merged, and drops them with all later
+   * writes. Returns the dropped blocks, which are none if a mark has covered them meanwhile.
+   */
+  List<PendingBlock> commitUnmergeable(Turn<PendingCommit> turn, Timestamp mtime) {
+    synchronized (lock) {
+      turn.close();
+      List<PendingBlock> dropped =
+          pending.all().stream().filter(block -> !block.isWriteThrough()).toList();
+      if (turn.content().isDropped() || dropped.stream().anyMatch(PendingBlock::isFinal)) {
+        return List.of();
+      }
+      file.conflicts.abandon(dropped, mtime, pending);
+      file.dropUndurable();
+      overlay.onCut();
+      return dropped;
     }
   }
 
@@ -437,7 +470,7 @@ final class CommitPlanner {
             && flush.deadline - store.scheduler().nanoTime() <= 0) {
           throw new ErrorCodeException(
               ErrorCode.EIO,
-              "inode " + inode + " waits for earlier appends that another host has not uploaded");
+              "inode " + inode + " waits for earlier writes that another host has not uploaded");
         }
         if (!order.mayCommit() || pending.readyPrefix() == 0) {
           flush.deadline = file.extendedDeadline(flush.deadline);

@@ -1,8 +1,10 @@
 package io.curvefs.client.file.object;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.MarkPending;
+import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.WriteOrder;
 import java.util.List;
 
@@ -114,8 +116,8 @@ final class ConflictState {
    * Discards the data of the abandoned blocks and of all later journaled blocks. Returns false if
    * the abandoned blocks were already discarded or are no longer pending.
    */
-  boolean abandon(LaterChanges changes, SealedBlockQueue pending) {
-    List<PendingBlock> abandoned = changes.abandoned();
+  @CanIgnoreReturnValue
+  boolean abandon(List<PendingBlock> abandoned, Timestamp mtime, SealedBlockQueue pending) {
     if (abandoned.isEmpty()
         || abandoned.get(0).sequence() <= abandonedUpTo
         || !pending.hasUpTo(abandoned.get(abandoned.size() - 1).sequence())) {
@@ -125,7 +127,7 @@ final class ConflictState {
     for (PendingBlock block : pending.all()) {
       if (block.sequence() >= abandoned.get(0).sequence() && !block.isWriteThrough()) {
         block.cutTo(List.of());
-        block.setMtime(changes.mtime());
+        block.setMtime(mtime);
       }
     }
     return true;

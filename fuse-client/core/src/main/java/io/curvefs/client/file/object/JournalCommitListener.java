@@ -15,6 +15,9 @@ public interface JournalCommitListener {
   /** The metaserver has declined the data of these journaled blocks, so they must be uploaded. */
   default void onDeclined(List<PendingBlock> blocks) {}
 
+  /** These unmarked blocks must never be committed, not even by the next mount. */
+  default void onUnmergeable(List<PendingBlock> blocks, String cause) {}
+
   /**
    * A commit of journaled blocks has failed, and the file commits nothing until it is {@link
    * JournaledWrites#reconciled}.

@@ -8,6 +8,7 @@ import io.curvefs.client.file.object.CommitOrder.Turn;
 import io.curvefs.client.file.object.WriteOverlay.UncommittedChanges;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.MarkPending;
 import io.curvefs.proto.SetAttributes;
@@ -245,6 +246,12 @@ public final class JournaledWrites {
         }
       }
       mark.addAllWritten(written.toList());
+      mark.setWrittenExactly(mark.getWrittenCount() > 0 && !written.isWidened());
+      CommitBases bases = CommitBases.of(notFinalUpTo(last));
+      if (!bases.chunks().isEmpty()) {
+        List<Long> own = store.ownWriters(new InodeId(mark.getInode()), pending.journaledPrefix());
+        bases.spans(overlay.served, own).ifPresent(mark::setServed);
+      }
       for (PendingBlock block : pending.journaledPrefix()) {
         if (!marks.cover(block)) {
           boolean hasExpired = file.hasExpired(block);
@@ -258,16 +265,26 @@ public final class JournaledWrites {
     }
   }
 
+  private List<PendingBlock> notFinalUpTo(PendingBlock last) {
+    return pending.journaledPrefix().stream()
+        .filter(block -> !block.isFinal() && block.sequence() <= last.sequence())
+        .toList();
+  }
+
   public void marked(PendingBlock last, Attributes after) {
     synchronized (lock) {
       JournalPosition at = last.position();
       marks.add(at.writer(), at.sequence(), after);
+      List<PendingBlock> covered = notFinalUpTo(last);
       if (after.pending().stream()
           .anyMatch(
               mark -> mark.getWriter() == at.writer() && mark.getSequence() == at.sequence())) {
         chunks.committed(after, List.of()); // the mark has advanced the data version
         conflicts.changedLocally(after);
+        overlay.served.onChangedLocally(after);
+        overlay.served.onMarked(covered, after.dataVersion());
       }
+      covered.forEach(PendingBlock::marked);
     }
   }
 
@@ -355,7 +372,7 @@ public final class JournaledWrites {
   public boolean yieldTo(LaterChanges changes) {
     synchronized (lock) {
       boolean hasCut = conflicts.cut(changes, pending.journaledPrefix());
-      if (conflicts.abandon(changes, pending)) {
+      if (conflicts.abandon(changes.abandoned(), changes.mtime(), pending)) {
         file.dropUndurable();
       } else if (!hasCut) {
         return false;

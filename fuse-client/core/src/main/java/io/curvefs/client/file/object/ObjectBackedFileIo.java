@@ -166,7 +166,8 @@ public final class ObjectBackedFileIo implements FileIo {
       ReadPatternTracker stream, long offset, ByteBuffer dst, PendingContent content) {
     try {
       Attributes before = store.namespace().lastKnown(inode);
-      if (!content.completes(before) || isDirty()) {
+      // A write could not be merged against data that has no committed extents.
+      if (!content.completes(before) || isDirty() || served.isTracked()) {
         return false;
       }
       chunks.requireVersion(content.dataVersion());
@@ -177,7 +178,6 @@ public final class ObjectBackedFileIo implements FileIo {
       if (!content.completes(after) || after.dataVersion() < extentsVersion) {
         return false;
       }
-      overlay.served().forget(FileSpans.of(offset, offset + count));
       dst.position(dst.position() + count);
       return true;
     } catch (IOException e) {
@@ -351,7 +351,7 @@ public final class ObjectBackedFileIo implements FileIo {
     writer.makeDurable();
     Optional<Attributes> changed = uploader.change(set, action);
     if (changed.isPresent()) {
-      return changed.get();
+      return recordLength(set, changed.get());
     }
     if (set.hasLength()) {
       writer.drain();
@@ -362,7 +362,10 @@ public final class ObjectBackedFileIo implements FileIo {
   private Attributes sendSetAttributes(SetAttributes.Builder set, AttributeSource action)
       throws ErrorCodeException {
     chunks.passGenerationTo(set::setGeneration);
-    Attributes after = action.get();
+    return recordLength(set, action.get());
+  }
+
+  private Attributes recordLength(SetAttributes.Builder set, Attributes after) {
     if (set.hasLength()) {
       overlay.served().onChangedLocally(after);
       served.onEndsAt(set.getLength(), after.dataVersion());
@@ -408,9 +411,6 @@ public final class ObjectBackedFileIo implements FileIo {
   @Override
   public void setBypassesJournal(boolean bypasses) {
     written.setBypassesJournal(bypasses);
-    if (!written.isWriteThrough()) {
-      served.stop();
-    }
   }
 
   @Override

@@ -3,11 +3,14 @@ package io.curvefs.client.file.object;
 import io.curvefs.cache.BlockCache;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.DirtyMemoryLimiter;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.state.MountState;
+import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.nio.ByteBuffer;
@@ -15,6 +18,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Stream;
 
 /**
  * The dependencies shared by all open object-backed files of a mount.
@@ -42,6 +46,20 @@ public record ObjectIoContext(
     AtomicLong servedEntries) {
   public String key(SliceBlockId id) {
     return ObjectKeys.block(fileSystemUuid, id.slice(), id.index(), id.length());
+  }
+
+  /** Returns the writers of this mount's journals that may have a mark on a file by now. */
+  List<Long> ownWriters(InodeId inode, List<PendingBlock> blocks) {
+    Attributes known = namespace.lastCached(inode);
+    return Stream.concat(
+            blocks.stream().map(block -> block.position().writer()),
+            Stream.ofNullable(known)
+                .flatMap(file -> file.pending().stream())
+                .map(PendingWrite::getWriter)
+                .filter(meta.pendingWrites()::holds))
+        .filter(writer -> writer != 0)
+        .distinct()
+        .toList();
   }
 
   /**

@@ -45,9 +45,10 @@ public final class PendingBlock {
 
   /**
    * For an append, the pending marks of other mounts' appends that existed when its writer opened
-   * the file. The block is committed only after those marks have ended or are lost.
+   * the file. The block is committed only after those marks have ended or are lost. For other
+   * blocks, the marks whose data a merge needs.
    */
-  private List<PendingWrite> predecessors = List.of();
+  private volatile List<PendingWrite> predecessors = List.of();
 
   /** The block's extents, in file order. */
   private final List<Extent> extents;
@@ -62,8 +63,13 @@ public final class PendingBlock {
   private volatile boolean outlivesSession;
   private volatile long restoredMillis = -1;
 
-  /** See {@link DirtyBlock#bases}. It no longer changes. */
+  /** See {@link DirtyBlock#bases}. The journal does not store it. */
   private @Nullable RangeMap<WriteOrigin> bases;
+
+  private volatile boolean isFinal;
+
+  /** How often its commit has had to wait for other mounts' marks in order to merge. */
+  private volatile int mergeWaits;
 
   /** Whether the file may get other bytes than the block's; see {@link CommitMerger}. */
   private volatile boolean isMerged;
@@ -142,6 +148,7 @@ public final class PendingBlock {
     block.position = position;
     block.mtime = mtime;
     block.commitsSent = 1;
+    block.isFinal = true;
     return block;
   }
 
@@ -165,6 +172,8 @@ public final class PendingBlock {
     outlivesSession = original.outlivesSession;
     restoredMillis = original.restoredMillis;
     predecessors = original.predecessors;
+    bases = original.bases;
+    isFinal = original.isFinal;
     mtime = original.mtime;
     List<Extent> left = original.surviving;
     if (left != null) {
@@ -397,6 +406,27 @@ public final class PendingBlock {
     return bases;
   }
 
+  /** Whether it is committed without a merge, because it is marked or was recovered. */
+  boolean isFinal() {
+    return isFinal;
+  }
+
+  /** Records a mark. Other mounts merge their writes with this block from now on. */
+  void marked() {
+    isFinal = true;
+    bases = null;
+    setPredecessors(predecessors);
+  }
+
+  int mergeWaits() {
+    return mergeWaits;
+  }
+
+  void mergeAfter(List<PendingWrite> marks) {
+    mergeWaits = Math.incrementExact(mergeWaits);
+    predecessors = isFinal ? List.of() : marks;
+  }
+
   boolean isMerged() {
     return isMerged;
   }
@@ -433,8 +463,6 @@ public final class PendingBlock {
     position = given;
     if (!isWriteThrough()) {
       state = state.to(BlockState.APPENDING);
-      // The journal's record contains the extents, so they can no longer change.
-      bases = null;
       buffer.sending(pageCount());
     }
   }

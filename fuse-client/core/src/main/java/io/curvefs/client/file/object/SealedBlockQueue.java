@@ -239,7 +239,9 @@ final class SealedBlockQueue {
       boolean fits =
           blocks.isEmpty()
               || (blocks.get(blocks.size() - 1).mayPrecede(block) && bytes <= COMMIT_BYTES_MAX);
-      if (blocks.size() == ready || !fits) {
+      // A merge may wait for another mount's marks, so this mount's must not wait with it.
+      boolean mayDelayMark = !blocks.isEmpty() && blocks.get(0).isFinal() && block.bases() != null;
+      if (blocks.size() == ready || !fits || mayDelayMark) {
         break;
       }
       blocks.add(block);

@@ -3,11 +3,15 @@ package io.curvefs.client.file.object;
 import io.curvefs.client.file.ServedData;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileSpan;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.FileSpans;
 import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.OptionalLong;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -43,23 +47,39 @@ final class ServedDataTracker implements ServedData {
     if (!written.tryTrackServed()) {
       return;
     }
+    if (hasPages) {
+      served.onServedUnseen();
+    }
     Attributes known = store.namespace().lastCached(inode);
-    if (known == null || written.overlay().hasUncommittedAppends()) {
+    if (known == null) {
       return;
     }
     long version = known.dataVersion();
     served.onOpenedAt(version);
-    if (hasPages && known.pending().isEmpty()) {
-      chunks
-          .cachedAt(version)
-          .forEach(
-              (index, extents) ->
-                  served.onServed(
-                      index,
-                      VisibleExtents.of(extents).withHoles(0, ChunkLayout.CHUNK_BYTES),
-                      version));
+    boolean hasAppends = written.overlay().hasUncommittedAppends();
+    if (hasPages) {
+      recordCachedChunks(version, hasAppends ? known.length() : Long.MAX_VALUE);
     }
-    onEndsAt(known.lengthWithPending(), version);
+    if (!hasAppends) {
+      onEndsAt(known.lengthWithPending(), version);
+    }
+  }
+
+  /** Records the extents up to an offset, with this mount's journaled blocks, without a request. */
+  private void recordCachedChunks(long version, long end) {
+    chunks
+        .cachedAt(version)
+        .forEach(
+            (index, committed) -> {
+              List<Extent> all = new ArrayList<>(committed);
+              all.addAll(
+                  written.overlay().pendingExtents(index, /* withAppends= */ false).extents());
+              long bytes =
+                  Math.min(ChunkLayout.CHUNK_BYTES, end - (long) index * ChunkLayout.CHUNK_BYTES);
+              if (bytes > 0 && chunks.version() == version) {
+                served.onServed(index, VisibleExtents.of(all).withHoles(0, (int) bytes), version);
+              }
+            });
   }
 
   @Override
@@ -80,6 +100,11 @@ final class ServedDataTracker implements ServedData {
   @Override
   public void onSyncedElsewhere() {
     served.onSyncedElsewhere();
+  }
+
+  @Override
+  public void onSyncMissed(OptionalLong earliest) {
+    served.onSyncMissed(earliest);
   }
 
   /** The kernel answers a read beyond the end itself, and programs take the result for zeros. */

@@ -3,18 +3,24 @@ package io.curvefs.client.file.object;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.file.AppendPart;
+import io.curvefs.client.file.ServedData;
 import io.curvefs.client.file.WriteKind;
 import io.curvefs.client.file.object.RangeMap.Part;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileSpan;
 import io.curvefs.slice.FileSpans;
+import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.Deque;
 import java.util.List;
+import java.util.OptionalLong;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.LongSupplier;
 import java.util.function.UnaryOperator;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Maps the bytes of one file to the extents that this host last read or wrote there. Objects never
@@ -30,11 +36,14 @@ final class ServedExtents {
 
   /**
    * While the files of a mount have more than this together, each may have only a few, unless
-   * another mount has overwritten a part of it.
+   * another mount has overwritten a part of it. At twice this, that is no exception either.
    */
   private static final int MOUNT_ENTRIES_MAX = 1 << 18;
 
   private static final int FEW_ENTRIES = 1 << 7;
+
+  /** The times of unwatched writes are rounded up to this, so that neighbours share an entry. */
+  private static final long TIME_UNIT_NANOS = Duration.ofMillis(250).toNanos();
 
   private static final long DIRTY = Long.MAX_VALUE;
   private static final long SEALED = DIRTY - 1;
@@ -47,15 +56,46 @@ final class ServedExtents {
   }
 
   /**
+   * An uncommitted {@link WriteKind#UNWATCHED} write.
+   *
+   * @param before a later time on the boot clock
+   * @param mayFollowSync whether a late notice has reported a sync that may precede it
+   */
+  private record Unwatched(long before, boolean mayFollowSync) {}
+
+  /**
    * @param since the first data version that includes this mount's writes to the range, or {@link
-   *     #DIRTY} or {@link #SEALED} before their commit
+   *     #DIRTY} or {@link #SEALED} before their commit or mark
    * @param isSynced whether a later write(2) follows the change
    */
-  private record Entry(WriteOrigin base, long since, Change change, boolean isSynced) {
+  private record Entry(
+      WriteOrigin base,
+      long since,
+      Change change,
+      boolean isSynced,
+      @Nullable Unwatched unwatched) {
     static final Entry UNKNOWN = new Entry(WriteOrigin.UNKNOWN, 0, Change.NONE, false);
 
+    Entry(WriteOrigin base, long since, Change change, boolean isSynced) {
+      this(base, since, change, isSynced, null);
+    }
+
     Entry with(WriteOrigin newBase, long newSince) {
-      return new Entry(newBase, newSince, change, isSynced);
+      return new Entry(newBase, newSince, change, isSynced, newSince >= SEALED ? unwatched : null);
+    }
+
+    Entry with(Change newChange, boolean isNowSynced) {
+      return new Entry(base, since, newChange, isNowSynced, unwatched);
+    }
+
+    Entry with(@Nullable Unwatched write) {
+      return write == null ? this : new Entry(base, since, change, isSynced, write);
+    }
+
+    /** Gives a version to an unknown base, and to an uncontested write that has replaced one. */
+    WriteOrigin baseAt(long marked) {
+      boolean isOwn = since == SEALED && base.version() == 0 && change == Change.NONE && !isSynced;
+      return base.slice() == null || isOwn ? base.at(marked) : base;
     }
 
     boolean isOvertaken() {
@@ -88,12 +128,16 @@ final class ServedExtents {
   @GuardedBy("this")
   private boolean hasOtherWriter;
 
-  /** Only this mount has changed the file between these two data versions. */
+  /** Whether this host may have been served data in a range without a base. */
   @GuardedBy("this")
-  private long ownFrom;
+  private boolean hasForgotten;
 
   @GuardedBy("this")
-  private long ownUpTo;
+  private final OwnVersions own = new OwnVersions();
+
+  /** No data that this host was served is of a later data version. */
+  @GuardedBy("this")
+  private long servedVersion;
 
   /** The versions of the last change of another mount, and of the last one that is synced. */
   @GuardedBy("this")
@@ -124,6 +168,8 @@ final class ServedExtents {
   synchronized void setTracked(boolean tracks) {
     isTracked = tracks;
     clear();
+    hasForgotten = false;
+    hasOtherWriter = false;
   }
 
   /** Forgets everything, as after a loss of uncommitted data. */
@@ -132,6 +178,32 @@ final class ServedExtents {
     entries = new RangeMap<>(Entry.UNKNOWN);
     entriesKept = 0;
     appended.clear();
+    hasForgotten = true;
+  }
+
+  /** Records that this host may have been served data that no entry describes. */
+  synchronized void onServedUnseen() {
+    hasForgotten = true;
+  }
+
+  /** Forgets all bases of committed data, but not which ranges are overwritten, if they are few. */
+  @GuardedBy("this")
+  private void forgetCommitted(int entriesMax) {
+    hasForgotten = true;
+    Entry forgotten = Entry.UNKNOWN.with(WriteOrigin.UNKNOWN, own.latest());
+    entries.update(
+        0,
+        Long.MAX_VALUE,
+        entry ->
+            entry.since >= SEALED
+                ? entry
+                : entry.change == Change.CERTAIN || entry.isSynced
+                    ? forgotten.with(entry.change, entry.isSynced)
+                    : forgotten);
+    if (entries.size() > entriesMax) {
+      entries.update(0, Long.MAX_VALUE, entry -> entry.since >= SEALED ? entry : forgotten);
+    }
+    entriesKept = entries.size();
   }
 
   @GuardedBy("this")
@@ -140,11 +212,10 @@ final class ServedExtents {
       return;
     }
     int before = entries.size();
-    if (before - entriesKept
-        > (mountEntries.get() > MOUNT_ENTRIES_MAX && !hasOtherWriter ? FEW_ENTRIES : ENTRIES_MAX)) {
-      Entry forgotten = Entry.UNKNOWN.with(WriteOrigin.UNKNOWN, ownUpTo);
-      entries.update(0, Long.MAX_VALUE, entry -> entry.since >= SEALED ? entry : forgotten);
-      entriesKept = entries.size();
+    boolean isScarce = mountEntries.get() > (hasOtherWriter ? 2L : 1L) * MOUNT_ENTRIES_MAX;
+    int entriesMax = isScarce ? FEW_ENTRIES : ENTRIES_MAX;
+    if (before - entriesKept > entriesMax) {
+      forgetCommitted(entriesMax);
     }
     entries.update(span.getBegin(), span.getEnd(), change);
     if (entries.size() != before) {
@@ -157,6 +228,7 @@ final class ServedExtents {
 
   /** Records committed data that this host has or is about to get. It may be outdated already. */
   synchronized void onServed(FileSpan span, WriteOrigin base, long version) {
+    servedVersion = Math.max(servedVersion, version);
     boolean isOld = version < changedVersion;
     Entry served =
         new Entry(base, version, isOld ? Change.POSSIBLE : Change.NONE, version < syncedVersion);
@@ -184,43 +256,54 @@ final class ServedExtents {
    * the base of an earlier write in the same dirty block.
    */
   @CanIgnoreReturnValue
-  List<Part<WriteOrigin>> onWritten(long begin, long end, WriteKind kind) {
+  List<Part<WriteOrigin>> onWritten(long begin, long end, WriteKind kind, LongSupplier bootNanos) {
     if (!isTracked) {
       return List.of(new Part<>(begin, end, WriteOrigin.NONE));
     }
+    Unwatched unwatched =
+        kind == WriteKind.UNWATCHED
+            ? new Unwatched(
+                (Math.floorDiv(bootNanos.getAsLong(), TIME_UNIT_NANOS) + 1) * TIME_UNIT_NANOS,
+                false)
+            : null;
     List<Part<WriteOrigin>> bases = new ArrayList<>();
     synchronized (this) {
-      WriteOrigin own = WriteOrigin.UNKNOWN.at(Math.max(ownUpTo, syncedVersion));
+      WriteOrigin whole = WriteOrigin.UNKNOWN.at(Math.max(own.latest(), syncedVersion));
+      // The entries are marked for all earlier changes that the served data may lack.
+      long marked = Math.max(servedVersion, changedVersion);
+      boolean mayBeServed = hasForgotten;
       for (Part<Entry> part : entries.within(begin, end)) {
-        if (replaces(kind, part.value())) {
+        if (replaces(kind, part.value(), mayBeServed)) {
           bases.add(new Part<>(part.begin(), part.end(), WriteOrigin.NONE));
         } else if (part.value().since != DIRTY) {
-          bases.add(new Part<>(part.begin(), part.end(), part.value().base));
+          bases.add(new Part<>(part.begin(), part.end(), part.value().baseAt(marked)));
         }
       }
       update(
           FileSpans.of(begin, end),
           entry ->
-              replaces(kind, entry)
-                  ? new Entry(own, DIRTY, Change.NONE, false)
-                  : entry.with(WriteOrigin.UNKNOWN.at(entry.base.version()), DIRTY));
+              replaces(kind, entry, mayBeServed)
+                  ? new Entry(whole, DIRTY, Change.NONE, false)
+                  : entry
+                      .with(WriteOrigin.UNKNOWN.at(entry.base.version()), DIRTY)
+                      .with(unwatched));
     }
     return bases;
   }
 
   /** Like {@link #onWritten}, for a write whose bytes become the next base at once, as a copy. */
   synchronized List<Part<WriteOrigin>> onCopyWritten(long begin, long end, WriteKind kind) {
-    WriteOrigin own = WriteOrigin.copy(Math.max(ownUpTo, syncedVersion));
+    WriteOrigin whole = WriteOrigin.copy(Math.max(own.latest(), syncedVersion));
     List<Part<WriteOrigin>> bases = new ArrayList<>();
     for (Part<Entry> part : entries.within(begin, end)) {
-      WriteOrigin base = replaces(kind, part.value()) ? WriteOrigin.NONE : part.value().base;
+      WriteOrigin base = replaces(kind, part.value(), false) ? WriteOrigin.NONE : part.value().base;
       bases.add(new Part<>(part.begin(), part.end(), base));
     }
     update(
         FileSpans.of(begin, end),
         entry ->
-            replaces(kind, entry) || (entry.base.slice() == null && entry.change == Change.NONE)
-                ? new Entry(own, entry.since, Change.NONE, false)
+            replaces(kind, entry, false) || (entry.base.slice() == null && entry.change == Change.NONE)
+                ? new Entry(whole, entry.since, Change.NONE, false)
                 : entry.with(WriteOrigin.copy(entry.base.version()), entry.since));
     return bases;
   }
@@ -231,10 +314,12 @@ final class ServedExtents {
     update(shown, entry -> new Entry(WriteOrigin.copy(-1), entry.since, Change.NONE, true));
   }
 
-  private static boolean replaces(WriteKind kind, Entry entry) {
+  /** A write(2) repeats nothing in a range that this host was never served. */
+  private static boolean replaces(WriteKind kind, Entry entry, boolean mayBeServed) {
     return switch (kind) {
       case PLAIN -> true;
-      case REWRITE -> entry.isSynced || (entry.base.slice() == null && entry.since != DIRTY);
+      case REWRITE, UNWATCHED ->
+          entry.isSynced || (entry.base.slice() == null && entry.since != DIRTY && !mayBeServed);
       case MAPPED -> false;
     };
   }
@@ -311,43 +396,57 @@ final class ServedExtents {
         end = begin;
         continue;
       }
-      for (Extent extent : block.extents()) {
-        WriteOrigin stored = WriteOrigin.of(block.chunk(), extent, version);
-        update(
-            FileSpans.of(block.chunk(), extent),
-            entry ->
-                entry.since == SEALED && entry.base.at(version).equals(stored)
-                    ? entry.with(block.isMerged() ? entry.base : stored, version)
-                    : entry);
-      }
+      settle(block, version, !block.isMerged());
     }
   }
 
-  synchronized void onChangedLocally(Attributes after) {
-    ownFrom = after.previousDataVersion() == ownUpTo ? ownFrom : after.previousDataVersion();
-    ownUpTo = after.dataVersion();
+  /** Records that a pending mark has ordered blocks with all other changes, as a commit does. */
+  synchronized void onMarked(List<PendingBlock> blocks, long version) {
+    blocks.forEach(block -> settle(block, version, !block.isMerged()));
   }
 
-  /** Records the data version of the file before this mount's first change. */
-  synchronized void onOpenedAt(long version) {
-    if (version > ownUpTo) {
-      ownFrom = version;
-      ownUpTo = version;
+  /** Records that journaled blocks have ended at a data version that is not known. */
+  synchronized void onRemoved(Collection<PendingBlock> blocks) {
+    for (PendingBlock block : blocks) {
+      settle(block, own.latest(), false);
     }
   }
 
   /**
-   * Returns a data version at which no other mount has changed the file since the given one, or -1
-   * if none is known.
+   * @param isCurrent whether the file has the block's data at that version
    */
+  @GuardedBy("this")
+  private void settle(PendingBlock block, long version, boolean isCurrent) {
+    for (Extent extent : isTracked && !block.isAppend() ? block.extents() : List.<Extent>of()) {
+      WriteOrigin stored = WriteOrigin.of(block.chunk(), extent, version);
+      update(
+          FileSpans.of(block.chunk(), extent),
+          entry ->
+              entry.since == SEALED && entry.base.at(version).equals(stored)
+                  ? entry.with(isCurrent ? stored : entry.base, version)
+                  : entry);
+    }
+  }
+
+  synchronized void onChangedLocally(Attributes after) {
+    own.add(after.previousDataVersion(), after.dataVersion());
+  }
+
+  /** Records the data version of the file before this mount's first change. */
+  synchronized void onOpenedAt(long version) {
+    own.startAt(version);
+    servedVersion = Math.max(servedVersion, version);
+  }
+
+  /** See {@link OwnVersions#unchangedSince}. */
   synchronized long unchangedSince(long version) {
-    return version >= ownFrom ? ownUpTo : -1;
+    return own.unchangedSince(version);
   }
 
   // ---- other mounts' changes ----
 
   synchronized void onChangedElsewhere(FileSpan span, long upTo, boolean isCertain) {
-    long version = upTo == ownUpTo ? ownFrom : upTo;
+    long version = upTo == own.latest() ? own.first() : upTo;
     if (FileSpans.isEmpty(span) || (!isCertain && version <= checkedVersion)) {
       return; // a lock costs a sole writer no scan
     }
@@ -360,19 +459,52 @@ final class ServedExtents {
         span,
         entry ->
             entry.base.version() < version && entry.change.compareTo(change) < 0
-                ? new Entry(entry.base, entry.since, change, entry.isSynced)
+                ? entry.with(change, entry.isSynced)
                 : entry);
   }
 
   synchronized void onSyncedElsewhere() {
     syncedVersion = changedVersion;
+    update(unsynced, entry -> entry.change == Change.NONE ? entry : entry.with(entry.change, true));
+    unsynced = FileSpan.getDefaultInstance();
+  }
+
+  /** See {@link ServedData#onSyncMissed}. */
+  synchronized void onSyncMissed(OptionalLong earliest) {
     update(
         unsynced,
-        entry ->
-            entry.change == Change.NONE
-                ? entry
-                : new Entry(entry.base, entry.since, entry.change, true));
-    unsynced = FileSpan.getDefaultInstance();
+        entry -> {
+          Unwatched write = entry.unwatched;
+          return write == null
+                  || entry.change == Change.NONE
+                  || (earliest.isPresent() && write.before - earliest.getAsLong() <= 0)
+              ? entry
+              : entry.with(new Unwatched(write.before, true));
+        });
+  }
+
+  synchronized boolean hasUnwatchedWrites() {
+    return entries.within(0, Long.MAX_VALUE).stream()
+        .anyMatch(part -> part.value().unwatched != null);
+  }
+
+  /**
+   * Returns the parts of a base whose write cannot follow another host's sync.
+   *
+   * @param hasAllNotices whether the mount has caught up since its unwatched writes
+   */
+  synchronized List<Part<WriteOrigin>> unordered(Part<WriteOrigin> base, boolean hasAllNotices) {
+    RangeMap<Boolean> isUnordered = new RangeMap<>(true);
+    for (Part<Entry> part : entries.within(base.begin(), base.end())) {
+      Unwatched write = part.value().unwatched;
+      if (write != null && (write.mayFollowSync || !hasAllNotices)) {
+        isUnordered.put(part.begin(), part.end(), false);
+      }
+    }
+    return isUnordered.within(base.begin(), base.end()).stream()
+        .filter(Part::value)
+        .map(part -> new Part<>(part.begin(), part.end(), base.value()))
+        .toList();
   }
 
   boolean isOvertaken(long begin, long end) {

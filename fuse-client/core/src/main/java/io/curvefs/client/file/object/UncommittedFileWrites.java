@@ -122,13 +122,10 @@ public final class UncommittedFileWrites {
     return overlay;
   }
 
-  /**
-   * Starts to track the served data, and returns whether this call has done so. A journal's blocks
-   * are committed as they are, so a file that uses one is not tracked.
-   */
+  /** Starts to track the served data, and returns whether this call has done so. */
   boolean tryTrackServed() {
     synchronized (lock) {
-      if (overlay.served.isTracked() || !isWriteThrough()) {
+      if (overlay.served.isTracked()) {
         return false;
       }
       overlay.trackServed();
@@ -647,6 +644,7 @@ public final class UncommittedFileWrites {
   void emptyCommitApplied(Attributes after) {
     synchronized (lock) {
       chunks.committed(after, List.of());
+      overlay.served.onChangedLocally(after);
       onCommitted(after);
     }
   }

@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.function.Consumer;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -29,6 +30,7 @@ import org.jspecify.annotations.Nullable;
 public final class WriteOverlay {
   private final ObjectIoContext store;
   private final FileWriteLock lock;
+  private final LongSupplier bootNanos;
   final DirtyBlocks active = new DirtyBlocks();
   final SealedBlockQueue pending = new SealedBlockQueue();
   final ServedExtents served;
@@ -97,6 +99,7 @@ public final class WriteOverlay {
   WriteOverlay(ObjectIoContext store, FileWriteLock lock) {
     this.store = store;
     this.lock = lock;
+    this.bootNanos = store.scheduler()::bootNanos;
     this.served = new ServedExtents(store.servedEntries());
   }
 
@@ -120,7 +123,13 @@ public final class WriteOverlay {
         served.onAppended(offset, length, append.shownAt());
       }
     } else {
-      due = active.put(offset, src, length, served.onWritten(offset, offset + length, kind), pages);
+      due =
+          active.put(
+              offset,
+              src,
+              length,
+              served.onWritten(offset, offset + length, kind, bootNanos),
+              pages);
     }
     endsLine = append != null && src.get(src.position() - 1) == '\n';
     writtenEnd = Math.max(writtenEnd, offset + length);
@@ -216,12 +225,15 @@ public final class WriteOverlay {
       if (block.isAppend()) {
         served.onAppended(block.fileStart(), block.id().length(), -1);
       }
-      served.onSealed(block);
+      if (block.isAppend() || !block.isFinal()) {
+        served.onSealed(block);
+      }
     }
     if (active.areAppends()) {
       served.onAppended(active.end() - active.bytes(), active.bytes(), -1);
     }
-    active.forEachRange(span -> served.onWritten(span.getBegin(), span.getEnd(), WriteKind.PLAIN));
+    active.forEachRange(
+        span -> served.onWritten(span.getBegin(), span.getEnd(), WriteKind.PLAIN, bootNanos));
   }
 
   /**
@@ -252,6 +264,7 @@ public final class WriteOverlay {
   void remove(List<PendingBlock> blocks, BlockState last) {
     assert Thread.holdsLock(lock);
     pending.remove(blocks, last, store.buffer());
+    served.onRemoved(blocks);
     onCut();
   }
 
@@ -259,6 +272,7 @@ public final class WriteOverlay {
   List<PendingBlock> replace(Map<PendingBlock, PendingBlock> replacements) {
     assert Thread.holdsLock(lock);
     publish(writtenEnd);
+    served.onRemoved(replacements.keySet());
     return pending.replace(replacements, store.buffer());
   }
 

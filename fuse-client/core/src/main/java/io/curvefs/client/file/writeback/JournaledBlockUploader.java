@@ -375,6 +375,11 @@ final class JournaledBlockUploader
   }
 
   @Override
+  public void onUnmergeable(List<PendingBlock> blocks, String cause) {
+    journal().setAsideUnused(blocks.stream().map(PendingBlock::id).toList(), cause);
+  }
+
+  @Override
   public void onCommitted(List<PendingBlock> blocks) {
     notifyDone(blocks);
   }

@@ -1,5 +1,6 @@
 package io.curvefs.client.file.writeback;
 
+import io.curvefs.client.file.StrandedWrites;
 import io.curvefs.client.file.object.CommitOrder;
 import io.curvefs.client.file.object.FileExtentCache;
 import io.curvefs.client.file.object.JournaledWrites;
@@ -15,8 +16,10 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.MarkPending;
 import io.curvefs.proto.PendingWrite;
+import io.curvefs.proto.ServedSpans;
 import io.curvefs.slice.PendingWrites;
 import java.util.List;
+import java.util.OptionalLong;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -70,10 +73,26 @@ record PendingMarkSender(
     }
     chunks.passGenerationTo(mark::setGeneration);
     Attributes after = content.markPending(mark);
+    if (after == null && mark.hasServed() && tryAdvance(mark.getServedBuilder())) {
+      after = content.markPending(mark);
+    }
     if (after != null) {
       journaled.marked(last, after);
     }
     return after != null;
+  }
+
+  /** The leader also refuses a mark if it has applied a change, but not recorded its ranges yet. */
+  private boolean tryAdvance(ServedSpans.Builder served) throws ErrorCodeException {
+    if (served.getVersion() < 0) {
+      return false;
+    }
+    int session = meta.pendingWrites().session();
+    OptionalLong now =
+        new StrandedWrites(session, served.getVersion(), served.getSpansList())
+            .versionIfUntouched(meta, inode);
+    now.ifPresent(served::setVersion);
+    return now.isPresent();
   }
 
   /**

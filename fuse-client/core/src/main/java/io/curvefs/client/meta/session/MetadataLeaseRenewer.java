@@ -21,6 +21,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -169,7 +170,8 @@ final class MetadataLeaseRenewer implements AutoCloseable {
             .acknowledgement(session, group, recall)
             .setWaitMillis(isFirstLease ? 1 : WAIT_MILLIS)
             .build();
-    call(group, request)
+    AtomicLong attemptedAt = new AtomicLong(sentAt);
+    call(group, request, () -> attemptedAt.set(scheduler.bootNanos()))
         .whenComplete(
             (reply, failure) -> {
               if (failure != null) {
@@ -194,7 +196,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
                         sentAt, Duration.ofMillis(reply.getLeaseMillis()));
                 // The leader stops sending recalls to this mount as soon as its session expires.
                 long latest = Math.min(end, session.leaseEnd());
-                watches.onResponse(group, reply, latest);
+                watches.onResponse(group, reply, attemptedAt.get(), latest);
                 if (reply.getLeaseMillis() > 0) {
                   awaitingLease.remove(group);
                   leases.accept(session.id, group, reply.getLease(), latest);
@@ -204,14 +206,16 @@ final class MetadataLeaseRenewer implements AutoCloseable {
             });
   }
 
-  private CompletableFuture<KeepOpenReply> call(RaftGroupId group, KeepOpenRequest request) {
+  private CompletableFuture<KeepOpenReply> call(
+      RaftGroupId group, KeepOpenRequest request, Runnable beforeAttempt) {
     return leaders.call(
         group,
         RpcMethod.KEEP_OPEN,
         request,
         KeepOpenReply.class,
         Deadline.in(scheduler, POLL_TIMEOUT),
-        ATTEMPT_TIMEOUT);
+        ATTEMPT_TIMEOUT,
+        beforeAttempt);
   }
 
   private void onResponse(

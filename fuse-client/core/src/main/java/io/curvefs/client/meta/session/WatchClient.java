@@ -37,9 +37,10 @@ public final class WatchClient implements AutoCloseable {
      * Must not block.
      *
      * @param isLate whether the writer may have stopped waiting for this mount
+     * @param polledAt a time on the boot clock before the leader built the notice
      * @return completes when the notice may be acknowledged
      */
-    CompletableFuture<?> onNotice(ChangeNotice notice, boolean isLate);
+    CompletableFuture<?> onNotice(ChangeNotice notice, boolean isLate, long polledAt);
   }
 
   private final MetaClient meta;
@@ -141,7 +142,7 @@ public final class WatchClient implements AutoCloseable {
    *
    * @param leaseEnd when the lease that it renews ends
    */
-  void onResponse(RaftGroupId group, KeepOpenReply reply, long leaseEnd) {
+  void onResponse(RaftGroupId group, KeepOpenReply reply, long polledAt, long leaseEnd) {
     boolean isLate = !isCurrent(group);
     for (ChangeNotice notice : reply.getNoticesList()) {
       InodeId inode = new InodeId(notice.getInode());
@@ -151,7 +152,9 @@ public final class WatchClient implements AutoCloseable {
       }
       Runnable acknowledge = () -> acknowledge(group, Map.of(inode, reply.getNoticeNumber()));
       if (watch != null && watch.onNotice(notice) && notice.hasFile()) {
-        listener.thenCompose(mount -> mount.onNotice(notice, isLate)).thenRun(acknowledge);
+        listener
+            .thenCompose(mount -> mount.onNotice(notice, isLate, polledAt))
+            .thenRun(acknowledge);
       } else {
         acknowledge.run();
       }

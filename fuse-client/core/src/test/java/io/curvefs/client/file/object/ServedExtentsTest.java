@@ -24,7 +24,7 @@ class ServedExtentsTest {
   }
 
   private static WriteOrigin firstBase(ServedExtents file) {
-    return file.onWritten(0, 1, WriteKind.MAPPED).get(0).value();
+    return file.onWritten(0, 1, WriteKind.MAPPED, () -> 0).get(0).value();
   }
 
   @Test
@@ -35,7 +35,7 @@ class ServedExtentsTest {
     }
     assertThat(entries.get()).isLessThan(270_000);
     assertThat(firstBase(files.get(0))).isEqualTo(BASE);
-    assertThat(firstBase(files.get(19))).isEqualTo(WriteOrigin.UNKNOWN);
+    assertThat(firstBase(files.get(19)).slice()).isNull();
 
     files.forEach(file -> file.setTracked(false));
     assertThat(entries.get()).isZero();
@@ -46,11 +46,43 @@ class ServedExtentsTest {
   void a_file_that_another_mount_overwrites_keeps_its_ranges_despite_the_others() {
     ServedExtents file = readScattered(10_000);
     file.onChangedElsewhere(FileSpans.of(0, 1), 2, true);
-    entries.addAndGet(1 << 20);
+    entries.addAndGet(1 << 18);
     file.onServed(FileSpans.of(30_000, 30_001), BASE, 2);
 
     assertThat(firstBase(file)).isEqualTo(BASE);
     assertThat(file.isOverwritten(0, 1)).isTrue();
+  }
+
+  @Test
+  void overwritten_files_have_a_limit_too_and_keep_their_overwritten_ranges() {
+    ServedExtents file = readScattered(10_000);
+    file.onChangedElsewhere(FileSpans.of(0, 1), 2, true);
+    entries.addAndGet(1 << 20);
+    file.onServed(FileSpans.of(30_000, 30_001), BASE, 2);
+
+    assertThat(firstBase(file).slice()).isNull();
+    assertThat(file.isOverwritten(0, 1)).isTrue();
+    assertThat(file.isOverwritten(1, 30_000)).isFalse();
+  }
+
+  @Test
+  void only_a_range_that_may_have_been_served_has_an_unknown_base() {
+    ServedExtents file = readScattered(1);
+    assertThat(file.onWritten(10, 11, WriteKind.REWRITE, () -> 0).get(0).value())
+        .isEqualTo(WriteOrigin.NONE);
+    assertThat(readScattered(20_000).onWritten(0, 1, WriteKind.REWRITE, () -> 0).get(0).value())
+        .isEqualTo(WriteOrigin.UNKNOWN.at(1));
+  }
+
+  @Test
+  void replies_in_reverse_order_do_not_look_like_another_mounts_change() {
+    OwnVersions own = new OwnVersions();
+    own.startAt(5);
+    own.add(6, 7);
+    assertThat(own.unchangedSince(5)).isEqualTo(5);
+    own.add(5, 6);
+    assertThat(own.unchangedSince(5)).isEqualTo(7);
+    assertThat(own.unchangedSince(4)).isEqualTo(4);
   }
 
   @Test

@@ -1,0 +1,225 @@
+package io.curvefs.simulation.pagecache;
+
+import static io.curvefs.simulation.pagecache.KernelInode.PAGE;
+import static io.curvefs.simulation.pagecache.ScriptedHosts.LEASE;
+import static io.curvefs.simulation.pagecache.ScriptedHosts.filled;
+import static io.curvefs.simulation.pagecache.ScriptedHosts.writeAndSync;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIOException;
+
+import io.curvefs.client.pagecache.PageCacheContract.Flags;
+import io.curvefs.runtime.simulation.SimulatedProcess;
+import io.curvefs.simulation.SimulatedBucket;
+import io.curvefs.simulation.pagecache.ScriptedHosts.Host;
+import io.curvefs.simulation.pagecache.ScriptedHosts.Storage;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Two hosts change one range, with write-back journals or while one of them gets no notices. */
+class UnorderedWritesTest {
+  /** Too large to be sent in a commit. */
+  private static final int PAGES = 80;
+
+  private static final int BYTES = PAGES * PAGE;
+  private static final SimulatedBucket.Faults OUTAGE = new SimulatedBucket.Faults(1, 0, 0, 0);
+
+  /** A program that has read the whole file, which is filled with ones. */
+  private static final class Writer {
+    final ScriptedHosts hosts;
+    final Host host;
+    final Descriptor file;
+    final byte[] data;
+
+    Writer(ScriptedHosts hosts, Storage storage) throws Exception {
+      this.hosts = hosts;
+      host = hosts.add(storage);
+      file = host.open(hosts.file, Flags.O_RDWR);
+      data = file.pread(0, BYTES);
+      hosts.settle();
+    }
+
+    /** Sets each other element of the first bytes, and writes all of those back. */
+    void change(int parity, int elementBytes, int bytes, boolean isMapped) throws IOException {
+      Descriptor.Mapping mapping = isMapped ? file.mmap() : null;
+      for (int at = parity * elementBytes; at < bytes; at += 2 * elementBytes) {
+        byte[] element = filled(2 + parity, elementBytes);
+        System.arraycopy(element, 0, data, at, elementBytes);
+        if (mapping != null) {
+          mapping.store(at, element);
+        }
+      }
+      if (mapping == null) {
+        file.pwrite(0, Arrays.copyOf(data, bytes));
+      }
+    }
+
+    CompletableFuture<Boolean> startSync() {
+      return hosts.cluster.start(
+          host.mount().process(),
+          () -> {
+            file.fsync();
+            return true;
+          });
+    }
+
+    SimulatedProcess process() {
+      return host.mount().process();
+    }
+  }
+
+  private static void run(ScriptedHosts.Script script) {
+    ScriptedHosts.run(
+        hosts -> {
+          hosts.fill(hosts.add(), PAGES).close();
+          script.run(hosts);
+        });
+  }
+
+  private static void assertBothChanges(int elementBytes, int bytes, Writer... writers)
+      throws IOException {
+    byte[] expected = filled(1, BYTES);
+    for (int at = 0; at < bytes; at++) {
+      expected[at] = (byte) (2 + at / elementBytes % 2);
+    }
+    for (Writer writer : writers) {
+      assertThat(Arrays.mismatch(writer.file.pread(0, BYTES), expected)).isEqualTo(-1);
+    }
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "WRITE_BACK, 64, 1, true",
+    "WRITE_BACK, 1, 1, false",
+    "WRITE_BACK, 64, 80, false",
+    "BUCKET, 1024, 80, true"
+  })
+  void simultaneous_syncs_keep_both_changes_despite_a_journal(
+      Storage second, int elementBytes, int pages, boolean isMapped) {
+    run(
+        hosts -> {
+          Writer one = new Writer(hosts, Storage.WRITE_BACK);
+          Writer other = new Writer(hosts, second);
+          one.change(0, elementBytes, pages * PAGE, isMapped);
+          other.change(1, elementBytes, pages * PAGE, isMapped);
+
+          for (CompletableFuture<Boolean> sync : List.of(one.startSync(), other.startSync())) {
+            hosts.cluster.await(sync);
+          }
+          assertBothChanges(elementBytes, pages * PAGE, one, other);
+        });
+  }
+
+  @ParameterizedTest
+  @EnumSource(names = {"BUCKET", "WRITE_BACK"})
+  void a_merge_waits_for_synced_data_in_another_hosts_journal(Storage second) {
+    run(
+        hosts -> {
+          Writer one = new Writer(hosts, Storage.WRITE_BACK);
+          Writer other = new Writer(hosts, second);
+          one.change(0, 4, BYTES, false);
+          other.change(1, 4, BYTES, false);
+          CompletableFuture<Void> uploads = hosts.cluster.bucket().stallPutsOf(one.process());
+          one.file.fsync();
+
+          CompletableFuture<Boolean> sync = other.startSync();
+          hosts.cluster.pause(Duration.ofSeconds(8));
+          assertThat(sync).isNotDone();
+          uploads.complete(null);
+          hosts.cluster.await(sync);
+          assertBothChanges(4, BYTES, one, other);
+        });
+  }
+
+  @Test
+  void journaled_writers_of_separate_ranges_need_one_mark_each_and_no_upload() {
+    run(
+        hosts -> {
+          List<Writer> writers =
+              List.of(new Writer(hosts, Storage.WRITE_BACK), new Writer(hosts, Storage.WRITE_BACK));
+          hosts.cluster.bucket().setFaults(OUTAGE);
+          writers.get(0).file.pwrite(0, filled(2, BYTES));
+          writers.get(1).file.pwrite(BYTES, filled(3, BYTES));
+
+          for (CompletableFuture<Boolean> sync : writers.stream().map(Writer::startSync).toList()) {
+            hosts.cluster.await(sync);
+          }
+          for (Writer writer : writers) {
+            assertThat(writer.host.mount().requests("MARK_PENDING")).isEqualTo(1);
+          }
+        });
+  }
+
+  @Test
+  void a_lone_journaled_writer_needs_no_upload_even_after_an_election() {
+    run(
+        hosts -> {
+          Writer only = new Writer(hosts, Storage.WRITE_BACK);
+          hosts.cluster.bucket().setFaults(OUTAGE);
+          for (int round = 2; round < 6; round++) {
+            writeAndSync(only.file, 0, filled(round, BYTES));
+            hosts.cluster.deposeLeaderOf(hosts.file);
+            hosts.settle();
+          }
+          assertThat(only.host.mount().requests("MARK_PENDING")).isEqualTo(4);
+        });
+  }
+
+  @ParameterizedTest
+  @EnumSource(names = {"BUCKET", "WRITE_BACK"})
+  void a_writer_whose_served_data_is_gone_gets_an_error_and_undoes_nothing(Storage storage) {
+    run(
+        hosts -> {
+          Writer one = new Writer(hosts, Storage.BUCKET);
+          Writer other = new Writer(hosts, storage);
+          one.change(0, 4, BYTES, false);
+          hosts.forgetServedData(other.host);
+          other.change(1, 4, BYTES, false);
+          one.file.fsync();
+
+          assertThatIOException().isThrownBy(other.file::fsync);
+          assertThatIOException().isThrownBy(other.file::close);
+          hosts.settle();
+          assertThat(Arrays.mismatch(one.file.pread(0, BYTES), one.data)).isEqualTo(-1);
+        });
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void a_write_of_a_host_that_is_cut_off_is_merged_unless_it_follows_the_sync(boolean follows) {
+    run(
+        hosts -> {
+          Writer absent = new Writer(hosts, Storage.BUCKET);
+          Writer other = new Writer(hosts, Storage.BUCKET);
+          hosts.cluster.isolate(absent.process());
+          hosts.cluster.pause(LEASE.plusSeconds(1));
+          if (!follows) {
+            absent.change(0, 4, PAGE, false);
+          }
+          hosts.cluster.pause(Duration.ofSeconds(2));
+          other.change(1, 4, PAGE, false);
+          other.file.fsync();
+          if (follows) {
+            absent.change(0, 4, PAGE, false);
+          }
+          hosts.cluster.heal();
+          hosts.cluster.until(
+              "the host has caught up",
+              () -> absent.host.mount().meta().watches().isCurrent(hosts.file));
+          absent.file.fsync();
+
+          if (follows) {
+            assertThat(other.file.pread(0, BYTES)).isEqualTo(absent.data);
+          } else {
+            assertBothChanges(4, PAGE, absent, other);
+          }
+        });
+  }
+}
