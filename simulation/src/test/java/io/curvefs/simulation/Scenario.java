@@ -190,7 +190,7 @@ public final class Scenario implements Testbed {
 
   @Override
   public boolean mergesBytes(SimulatedMount mount) {
-    return mount.options().leases() && !Journals.areUsedBy(simulation.seed());
+    return mount.options().leases();
   }
 
   @Override
@@ -222,6 +222,7 @@ public final class Scenario implements Testbed {
   }
 
   /** Whether faults are being injected. */
+  @Override
   public boolean hasFaults() {
     return phase == Phase.FAULTS;
   }

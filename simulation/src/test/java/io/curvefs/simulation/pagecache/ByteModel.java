@@ -45,6 +45,10 @@ final class ByteModel {
       this.hasSessionEnded = hasSessionEnded;
     }
 
+    boolean hasSessionEnded() {
+      return hasSessionEnded.getAsBoolean();
+    }
+
     /** Allows the write to have no effect, even if it is acknowledged. */
     void makeOptional() {
       replacesOthers = false;

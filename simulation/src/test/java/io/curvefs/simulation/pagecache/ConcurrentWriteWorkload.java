@@ -33,6 +33,9 @@ public final class ConcurrentWriteWorkload implements ProgramWorkload {
   private final Programs programs;
   private final List<SharedFile> files = new ArrayList<>();
 
+  /** The random faults rarely end a session between a write and its sync, so one host stalls. */
+  private boolean hasStalled;
+
   /** A program's use of a file. After a failure it never ends, because its data may stay dirty. */
   private final class Use {
     final SimulatedMount host;
@@ -206,7 +209,40 @@ public final class ConcurrentWriteWorkload implements ProgramWorkload {
       } else if (simulation.chance(0.3)) {
         rewrite(descriptor, offset, count);
       } else {
-        write(descriptor, begin("write", offset, file.nextValue(count)));
+        Write write = begin("write", offset, file.nextValue(count));
+        write(descriptor, write);
+        if (!hasStalled && testbed.hasFaults() && simulation.chance(0.1)) {
+          hasStalled = true;
+          programs.start(testbed.observer(), successor -> takeOver(successor, write));
+        }
+      }
+    }
+
+    /**
+     * Stalls this host until it has lost its session, and replaces its unsynced write meanwhile.
+     */
+    void takeOver(SimulatedMount successor, Write stale) throws IOException {
+      host.process().suspend();
+      try {
+        while (testbed.hasFaults() && !stale.hasSessionEnded()) {
+          successor.process().pause(Duration.ofMillis(500));
+        }
+        if (!stale.hasSessionEnded() || !file.takesWrites()) {
+          return;
+        }
+        TableWriter next = new TableWriter(successor, file);
+        try (OpenFile open = new OpenFile(successor, file, Flags.O_RDWR)) {
+          byte[] bytes = file.nextValue(stale.bytes.length);
+          next.write(open.descriptor, next.begin("takeover", stale.offset, bytes));
+        }
+        next.acknowledge();
+        simulation.count("writers.taken-over");
+      } finally {
+        host.process().resume();
+      }
+      for (int i = 0; i < 3; i++) {
+        successor.process().pause(Duration.ofSeconds(2));
+        ConcurrentWriteWorkload.this.read(successor, file, false);
       }
     }
 

@@ -81,15 +81,19 @@ final class Programs {
   void startOnHosts(double share, Program program) {
     for (SimulatedMount host : testbed.mounts()) {
       if (simulation.chance(share)) {
-        running.add(host.process());
-        host.process()
-            .spawn(
-                () -> {
-                  run(host, program);
-                  running.remove(host.process());
-                });
+        start(host, program);
       }
     }
+  }
+
+  void start(SimulatedMount host, Program program) {
+    running.add(host.process());
+    host.process()
+        .spawn(
+            () -> {
+              run(host, program);
+              running.remove(host.process());
+            });
   }
 
   /** Pauses for up to this time; each order of magnitude from 0.1 ms is equally likely. */

@@ -22,6 +22,11 @@ public interface Testbed {
 
   SimulatedKernel kernel(SimulatedMount mount);
 
+  /** Whether a workload may add a fault of its own. It must end the fault once this is false. */
+  default boolean hasFaults() {
+    return false;
+  }
+
   /** Whether the cluster has recovered from the faults, so that a new operation must succeed. */
   boolean isHealthy();
 
