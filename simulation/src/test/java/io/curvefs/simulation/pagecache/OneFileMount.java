@@ -150,7 +150,7 @@ final class OneFileMount implements KernelRequests {
         () -> {
           file.truncate((int) (length / CELL));
           onChanged();
-          cache.onTruncated(ID, length);
+          cache.onTruncated(ID);
           Attributes after = fetch("SETATTR");
           cache.beforeTruncateReply(after);
           return after.length();

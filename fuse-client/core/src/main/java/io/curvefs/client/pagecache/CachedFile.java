@@ -56,8 +56,8 @@ final class CachedFile {
   @GuardedBy("this")
   private final Set<CachedHandle> mappable = new HashSet<>(0);
 
-  /** The summaries of the pages that the kernel has. It is null unless a handle is mappable. */
-  private volatile ServedPages.@Nullable ServedFile served;
+  /** Whether any handle is {@link #mappable}, for readers without the lock. */
+  private volatile boolean mayBeMapped;
 
   private final Scheduler scheduler;
 
@@ -108,8 +108,7 @@ final class CachedFile {
     if (!mappable.remove(handle) || !mappable.isEmpty()) {
       return false;
     }
-    Objects.requireNonNull(served).forget(0, Long.MAX_VALUE);
-    served = null;
+    mayBeMapped = false;
     return true;
   }
 
@@ -161,10 +160,6 @@ final class CachedFile {
 
   synchronized void changedLocally(long previous, long dataVersion) {
     state.onChangedLocally(previous, dataVersion);
-    ServedPages.ServedFile pages = served;
-    if (pages != null) {
-      pages.changedLocally(previous, dataVersion);
-    }
   }
 
   /**
@@ -277,20 +272,17 @@ final class CachedFile {
 
   // ---- mappings ----
 
-  synchronized void onMappable(CachedHandle handle, ServedPages pages, long dataVersion) {
+  synchronized void onMappable(CachedHandle handle) {
     mappable.add(handle);
-    if (served == null) {
-      served = pages.new ServedFile(inode, dataVersion);
-    }
+    mayBeMapped = true;
   }
 
   synchronized boolean isMappable(CachedHandle handle) {
     return mappable.contains(handle);
   }
 
-  /** Returns null unless the file may be mapped. */
-  ServedPages.@Nullable ServedFile served() {
-    return served;
+  boolean mayBeMapped() {
+    return mayBeMapped;
   }
 
   MappedWriteCommitter mappedWrites() {

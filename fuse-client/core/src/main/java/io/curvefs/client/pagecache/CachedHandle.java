@@ -75,11 +75,6 @@ public final class CachedHandle {
     return file.isMappable(this);
   }
 
-  /** Returns null unless the file may be mapped. */
-  public ServedPages.@Nullable ServedFile served() {
-    return file.served();
-  }
-
   public MappedWriteCommitter mappedWrites() {
     return file.mappedWrites();
   }

@@ -22,7 +22,7 @@ public interface Kernel {
   }
 
   default int pageBytes() {
-    return PageSummary.PAGE_BYTES;
+    return 4096;
   }
 
   /** Invalidates a node's attributes, also those of the replies in flight. Does not block. */

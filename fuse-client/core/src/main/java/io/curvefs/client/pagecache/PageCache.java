@@ -13,7 +13,6 @@ import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.FileSpans;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
@@ -50,8 +49,8 @@ import org.jspecify.annotations.Nullable;
  *       RecentPageReads} and {@link PageCacheIo#writeDirect}.
  *   <li>A handle whose open was not revalidated reads only one version of the file, or fails. See
  *       {@link StaleReadGuard}.
- *   <li>Only the changed bytes of a mapped page are written ({@link ServedPages}), and munmap(2)
- *       waits until they are durable ({@link MappedWriteCommitter}).
+ *   <li>munmap(2) waits until the written pages of a mapping are durable ({@link
+ *       MappedWriteCommitter}).
  *   <li>A reply waits for a notification without a timeout only if its request blocks no page,
  *       because otherwise the two could deadlock. A read or a buffered write may hold the lock of a
  *       page, and a truncate blocks the write-back of pages.
@@ -65,12 +64,6 @@ public final class PageCache implements FileDataListener {
   private final KernelActionExecutor executor;
   private final PageCacheOpens opens;
   private final PageCacheIo io;
-
-  /**
-   * The summaries of mapped pages. With the default heap of at least 768 MiB, their memory limit
-   * covers 3 GiB of pages.
-   */
-  private final ServedPages served = new ServedPages(Runtime.getRuntime().maxMemory() / 24);
 
   /**
    * Creates a tracker for at most the given number of files. The kernel is not allowed to keep the
@@ -183,7 +176,7 @@ public final class PageCache implements FileDataListener {
     if (opened == null && saved != null && saved.isWritable()) {
       // The record does not say whether the handle is mappable or its descriptor is closed, so
       // assume both.
-      file.onMappable(handle, served, ServedPages.UNKNOWN_VERSION);
+      file.onMappable(handle);
       file.mappedWrites().onDescriptorClosed();
     }
     return handle;
@@ -265,8 +258,7 @@ public final class PageCache implements FileDataListener {
   }
 
   /** Records that this mount has set a file's length. */
-  public void onTruncated(InodeId inode, long length) {
-    onOverwritten(inode, length, Long.MAX_VALUE);
+  public void onTruncated(InodeId inode) {
     ifOpen(inode, CachedFile::onTruncated);
   }
 
@@ -329,37 +321,13 @@ public final class PageCache implements FileDataListener {
 
   /** Records that a handle is open for reading and writing, as a shared, writable mapping needs. */
   public void allowMapping(CachedHandle handle) {
-    handle.file().onMappable(handle, served, handle.openedVersion);
-  }
-
-  /**
-   * Discards the page summaries of a range. It must be called whenever the range changes other than
-   * through a mapping.
-   */
-  public void onOverwritten(InodeId inode, long begin, long end) {
-    Optional.ofNullable(find(inode))
-        .map(CachedFile::served)
-        .ifPresent(pages -> pages.forget(begin, end));
-  }
-
-  /**
-   * Records another host's overwrite, after which only the changed bytes of mapped pages are
-   * written. Returns whether whole pages were written until now.
-   */
-  public boolean markShared(InodeId inode) {
-    CachedFile file = files.get(inode);
-    ServedPages.ServedFile pages = file == null ? null : file.served();
-    boolean hasWholePages = pages != null && pages.isWritten() && !pages.isShared();
-    if (pages != null) {
-      pages.markShared();
-    }
-    return hasWholePages;
+    handle.file().onMappable(handle);
   }
 
   /** Whether the kernel may have dirty pages of a file, which only a mapping causes. */
   public boolean mayBeMapped(InodeId inode) {
     CachedFile file = files.get(inode);
-    return file != null && file.served() != null;
+    return file != null && file.mayBeMapped();
   }
 
   public List<InodeId> mappableFiles() {

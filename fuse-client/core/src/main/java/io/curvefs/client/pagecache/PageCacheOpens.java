@@ -48,7 +48,7 @@ public final class PageCacheOpens {
     executor.run(file, state -> state.onOpenBegun(now));
     // Drop the pages of a mapped file here instead of leaving that to the kernel, because the mount
     // would not see when the kernel's own invalidation ends; see MappedWriteCommitter.
-    boolean dropsPages = !hasPages && file.served() != null && file.mappedWrites().isFlushing();
+    boolean dropsPages = !hasPages && file.mayBeMapped() && file.mappedWrites().isFlushing();
     if (dropsPages) {
       kernel.runIdle(() -> executor.dropPages(now.id()));
     }

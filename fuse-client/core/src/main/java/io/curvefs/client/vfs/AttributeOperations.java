@@ -109,7 +109,7 @@ public final class AttributeOperations {
           files.pageCache.changedLocally(inode, after.previousDataVersion(), after.dataVersion());
           file.changed();
           Optional.ofNullable(files.dirtyRecordOf(inode)).ifPresent(DirtyFileRecord::onTruncated);
-          files.pageCache.onTruncated(inode, set.getLength());
+          files.pageCache.onTruncated(inode);
           return after;
         });
   }

@@ -6,7 +6,6 @@ import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.file.WriteKind;
 import io.curvefs.client.pagecache.CachedHandle;
-import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -23,7 +22,6 @@ final class FileHandle {
   final FileIo data;
   final ReadPatternTracker stream;
   final CachedHandle cached;
-  private final PageCache pageCache;
   private final BooleanSupplier refusesWrites;
 
   final SharedFileState file;
@@ -53,7 +51,6 @@ final class FileHandle {
       int generation,
       @Nullable FileHandleRecord saved,
       long readAheadBytesMax,
-      PageCache pageCache,
       BooleanSupplier refusesWrites) {
     this.file = file;
     this.data = file.data;
@@ -61,7 +58,6 @@ final class FileHandle {
     this.generation = generation;
     this.saved = saved;
     this.cached = cached;
-    this.pageCache = pageCache;
     this.refusesWrites = refusesWrites;
     this.isWatchedReader = isInherited && saved != null && saved.mayRead();
     this.failuresAtOpen = isInherited ? 0 : data.failures();
@@ -145,17 +141,7 @@ final class FileHandle {
   }
 
   void write(long offset, ByteBuffer src, WriteKind kind) throws IOException {
-    overwrite(
-        offset, offset + src.remaining(), () -> data.write(offset, src, kind, failuresAtOpen));
-  }
-
-  /** Runs a write that does not come from a mapping. */
-  void overwrite(long offset, long end, IoAction write) throws IOException {
-    try {
-      write(end, write);
-    } finally {
-      pageCache.onOverwritten(data.inode(), offset, end);
-    }
+    write(offset + src.remaining(), () -> data.write(offset, src, kind, failuresAtOpen));
   }
 
   void write(long end, IoAction write) throws IOException {

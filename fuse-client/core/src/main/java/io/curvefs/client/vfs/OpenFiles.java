@@ -9,7 +9,6 @@ import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.pagecache.CachedHandle;
 import io.curvefs.client.pagecache.PageCache;
-import io.curvefs.client.pagecache.ServedPages;
 import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCode;
@@ -165,14 +164,7 @@ final class OpenFiles {
       }
     }
     return new FileHandle(
-        file,
-        cached,
-        opened == null,
-        generation,
-        saved,
-        readAheadBytesMax,
-        pageCache,
-        this::refusesWrites);
+        file, cached, opened == null, generation, saved, readAheadBytesMax, this::refusesWrites);
   }
 
   /** Under the stripe's lock, so that a release cannot end the file's registration after it. */
@@ -181,19 +173,7 @@ final class OpenFiles {
       pageCache.allowMapping(open.cached);
       InodeId inode = open.data.inode();
       open.data.served().start(pageCache.versions().mayHavePages(inode));
-      if (open.data.served().isTracked()) {
-        pageCache.onOverwritten(inode, 0, Long.MAX_VALUE); // the summaries would become stale
-      }
     }
-  }
-
-  /** Returns null unless the file may be mapped. */
-  ServedPages.@Nullable ServedFile served(FileHandle open) throws ErrorCodeException {
-    ServedPages.ServedFile served = open.cached.served();
-    if (served != null && served.version() == ServedPages.UNKNOWN_VERSION) {
-      served.setVersionIfUnknown(namespace.lastKnown(open.data.inode()).dataVersion());
-    }
-    return served;
   }
 
   /** Returns null unless the file is open, and has been opened for writing. */

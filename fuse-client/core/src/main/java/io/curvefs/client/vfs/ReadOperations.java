@@ -7,7 +7,6 @@ import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
-import io.curvefs.client.pagecache.ServedPages;
 import io.curvefs.client.pagecache.StaleReadGuard;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -142,11 +141,7 @@ public final class ReadOperations {
    */
   public void readPages(long handle, long offset, ByteBuffer dst) throws IOException {
     FileHandle open = files.get(handle);
-    ServedPages.ServedFile served = files.served(open);
     int count = read(handle, offset, dst, true);
-    if (served != null && !open.data.served().isTracked()) {
-      served.record(offset, dst.slice(dst.position() - count, count), count + dst.remaining());
-    }
     if (dst.hasRemaining()) {
       files.pageCache.io().onShortRead(open.cached, offset + count);
     }
@@ -168,8 +163,8 @@ public final class ReadOperations {
     if (offset == 0 || length < BORROWED_BYTES_MIN) {
       return null;
     }
-    if (files.served(open) != null) {
-      return null; // readPages has to record the data
+    if (open.data.served().isTracked()) {
+      return null; // a read has to record the data
     }
     InodeId inode = open.data.inode();
     PagedBytesRange range;

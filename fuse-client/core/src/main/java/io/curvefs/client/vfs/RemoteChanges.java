@@ -15,7 +15,6 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChangeNotice;
 import io.curvefs.proto.FileSpan;
 import io.curvefs.slice.FileSpans;
-import java.io.IOException;
 import java.time.Duration;
 import java.util.OptionalLong;
 import java.util.Set;
@@ -347,9 +346,6 @@ final class RemoteChanges {
         return; // the next refresh tries again, and no page is known to be stale
       }
     }
-    if (notice.getOverwrittenCount() > 0 && cache.markShared(inode)) {
-      commitWholePages(data);
-    }
     Attributes now =
         cache.reported(data.withAllAppends(() -> pending.show(namespace.lastKnown(inode))));
     FileSpans changed = new FileSpans();
@@ -360,15 +356,6 @@ final class RemoteChanges {
     }
     if (!notice.getUnknown() || !changed.toList().isEmpty()) {
       cache.follow(now, changed.toList(), notice.getTruncated());
-    }
-  }
-
-  /** Until their commit, such pages hide the other host's bytes. */
-  private static void commitWholePages(FileIo data) {
-    try {
-      data.flush();
-    } catch (IOException e) {
-      log.warn("inode {}: cannot flush mapped pages: {}", data.inode(), e.getMessage());
     }
   }
 }

@@ -83,7 +83,6 @@ public final class SparseFileOperations {
             after ->
                 files.pageCache.changedLocally(
                     after.id(), after.previousDataVersion(), after.dataVersion()));
-    files.pageCache.onOverwritten(file.inode(), offset, offset + length);
   }
 
   private FileHandle toChange(long handle, long offset, long length) throws ErrorCodeException {

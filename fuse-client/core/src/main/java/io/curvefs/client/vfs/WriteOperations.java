@@ -2,13 +2,10 @@ package io.curvefs.client.vfs;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.file.AppendPart;
-import io.curvefs.client.file.DirtyRanges;
-import io.curvefs.client.file.DirtyRanges.DirtyRange;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.WriteKind;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
-import io.curvefs.client.pagecache.ServedPages;
 import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
@@ -84,7 +81,11 @@ public final class WriteOperations {
     locks.lmdb().beforeWrite(open.data, offset, src);
     open.cached
         .mappedWrites()
-        .serve(offset, isOnePage, () -> writeChanges(open, offset, src), () -> flushPages(open));
+        .serve(
+            offset,
+            isOnePage,
+            () -> open.write(offset, src, WriteKind.MAPPED),
+            () -> flushPages(open));
   }
 
   /** After another host's truncation the kernel's length can be stale, but zeros extend no file. */
@@ -102,32 +103,6 @@ public final class WriteOperations {
     while (pages.remaining() > Math.max(0, inFile) && pages.get(pages.limit() - 1) == 0) {
       pages.limit(pages.limit() - 1);
     }
-  }
-
-  /**
-   * Writes whole pages. Unless their commit merges them, it writes only their changes once another
-   * mount writes to the file too.
-   */
-  private void writeChanges(FileHandle open, long offset, ByteBuffer pages) throws IOException {
-    ServedPages.ServedFile served = files.served(open);
-    if (served == null || open.data.served().isTracked()) {
-      open.write(offset, pages, WriteKind.MAPPED);
-      return;
-    }
-    DirtyRanges changes = served.changes(offset, pages);
-    open.write(
-        offset + pages.remaining(),
-        () -> {
-          if (!served.isShared()) {
-            open.data.write(offset, pages.slice(), open.failuresAtOpen);
-            return;
-          }
-          for (DirtyRange range : changes.all()) {
-            ByteBuffer part = pages.slice(pages.position() + range.from(), range.length());
-            open.data.write(offset + range.from(), part, open.failuresAtOpen);
-          }
-        });
-    served.record(offset, pages);
   }
 
   /** An error in the reply would fail the next msync(2), even if its own flush succeeded. */
@@ -201,8 +176,7 @@ public final class WriteOperations {
     long at = pending.hasOnlyAppends(known) ? pending.show(known).length() : endOf(open.data);
     long end = at + src.remaining();
     try {
-      toWrite(handle, end)
-          .overwrite(at, end, () -> open.data.append(at, src, part, open.failuresAtOpen));
+      toWrite(handle, end).write(end, () -> open.data.append(at, src, part, open.failuresAtOpen));
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOSPC || src.remaining() == end - at) {
         throw e;

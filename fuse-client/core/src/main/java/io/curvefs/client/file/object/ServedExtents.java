@@ -302,7 +302,8 @@ final class ServedExtents {
     update(
         FileSpans.of(begin, end),
         entry ->
-            replaces(kind, entry, false) || (entry.base.slice() == null && entry.change == Change.NONE)
+            replaces(kind, entry, false)
+                    || (entry.base.slice() == null && entry.change == Change.NONE)
                 ? new Entry(whole, entry.since, Change.NONE, false)
                 : entry.with(WriteOrigin.copy(entry.base.version()), entry.since));
     return bases;
