@@ -534,6 +534,17 @@ class LockTest {
   }
 
   @Test
+  void a_host_that_has_opened_an_empty_lmdb_is_guarded_although_another_has_written_its_header() {
+    Python slow = program(there, "lmdb-header");
+    Python fast = program(here, "lmdb-header");
+    slow.run("users = opened(name + '-lock'); lock(users, R, 0, 1); data = opened(name + '.mdb')");
+    fast.run("open_lmdb(); commit()");
+
+    assertThat(slow.ask("commit()")).isEqualTo("EBUSY");
+    assertThat(fast.ask("commit()")).isEqualTo("2");
+  }
+
+  @Test
   void a_host_replaces_its_lmdb_with_an_empty_one() {
     Python ours = program(journaled, "lmdb-replaced");
     ours.run("open_lmdb(); commit(); close_lmdb()");

@@ -52,7 +52,7 @@ final class LmdbGuard {
   private final GuardLocks guards;
   private final Scheduler scheduler;
 
-  /** The data files that are open for writing. */
+  /** The data files that are open for writing, and empty files until their first write. */
   private final Map<InodeId, Database> databases = new ConcurrentHashMap<>();
 
   /** The transaction numbers in the two meta pages. Every commit changes one. */
@@ -113,11 +113,16 @@ final class LmdbGuard {
       return;
     }
     long length = files.pending().show(lastKnown(open.data)).length();
-    if (length == 0 || length % PAGE_BYTES_MIN != 0) {
+    if (length % PAGE_BYTES_MIN != 0) {
+      return;
+    }
+    Database database = new Database();
+    if (length == 0) { // another mount may write the header before the program looks for it
+      database.atOpen = NONE;
+      databases.putIfAbsent(inode, database);
       return;
     }
     files.pending().awaitRequired(inode);
-    Database database = new Database();
     database.atOpen = transactions(open.data, lastKnown(open.data));
     if (database.atOpen != null) {
       // The lock file may lack commits that the data file has, until their writer has closed it.
