@@ -35,6 +35,8 @@ class AppendedPageTest {
   private Vfs vfs;
   private Step beforeNextRequest = () -> {};
   private Runnable beforeNextReply = () -> {};
+  private Step beforeZeroing = () -> {};
+  private Step afterZeroing = () -> {};
 
   @FunctionalInterface
   private interface Step {
@@ -51,6 +53,29 @@ class AppendedPageTest {
           appender.pwrite(0, bytes("cc"));
 
           assertThat(lastPageAfter(this::stat)).isEqualTo("aabbccdd");
+        });
+  }
+
+  @Test
+  void a_stat_after_a_moved_append_through_the_page_cache_zeroes_no_later_append() {
+    run(
+        () -> {
+          appender.close();
+          reader.close();
+          kernel.process.pause(ScriptedHosts.SETTLING);
+          Descriptor cached = kernel.open(log, Flags.O_RDWR_APPEND, false);
+          reader = kernel.open(log, Flags.O_RDONLY, false);
+          reader.pread(PAGE, 8);
+          beforeNextRequest = () -> appendElsewhere("bb"); // after the append has its offset
+          cached.pwrite(0, bytes("cc"));
+          kernel.process.pause(STEP);
+          lastPage();
+          beforeZeroing = () -> cached.pwrite(0, bytes("dd"));
+          afterZeroing = () -> assertThat(lastPage()).doesNotContain("\0");
+
+          stat();
+
+          assertThat(lastPage()).isEqualTo("aabbcc");
         });
   }
 
@@ -93,6 +118,11 @@ class AppendedPageTest {
 
           assertThat(new String(read.get(0), US_ASCII)).isIn("aabb", "aabbcc");
         });
+  }
+
+  /** Reads up to the kernel's length, without a request for attributes. */
+  private String lastPage() throws IOException {
+    return new String(kernel.inode(log).read(reader.handle, PAGE, PAGE), US_ASCII);
   }
 
   private void appendElsewhere(String text) throws IOException {
@@ -144,18 +174,26 @@ class AppendedPageTest {
       Runnable step = beforeNextReply;
       beforeNextReply = () -> {};
       step.run();
+    } else if (where == Delay.NEW_LENGTH) {
+      perform(beforeZeroing);
+    } else if (where == Delay.ZEROED_PAGE) {
+      perform(afterZeroing);
     }
   }
 
   private Vfs receiveRequest() {
     Step step = beforeNextRequest;
     beforeNextRequest = () -> {};
+    perform(step);
+    return vfs;
+  }
+
+  private static void perform(Step step) {
     try {
       step.run();
     } catch (IOException e) {
       throw new UncheckedIOException(e);
     }
-    return vfs;
   }
 
   /**

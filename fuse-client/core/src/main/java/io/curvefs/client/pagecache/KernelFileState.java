@@ -89,6 +89,9 @@ final class KernelFileState {
   /** The kernel may have appends at provisional offsets from here on; or {@link #UNKNOWN}. */
   private long provisionalFrom = UNKNOWN;
 
+  /** Whether the kernel has copied an append into its pages, and so may do that again. */
+  private boolean cachesAppends;
+
   /** Where the last write has ended according to the kernel. */
   private long writtenEnd;
 
@@ -251,7 +254,11 @@ final class KernelFileState {
 
   /** Whether {@link #onReply} would have to drop pages or to wait for one. */
   boolean exposesPadding(Attributes now) {
-    return isExtended(now) || isAppendMoved(now) || mayOvertakeAppend(now) || exposesWrite(now);
+    return isExtended(now)
+        || isAppendMoved(now)
+        || isCachedAppendMoved(now)
+        || mayOvertakeAppend(now)
+        || exposesWrite(now);
   }
 
   /**
@@ -275,9 +282,10 @@ final class KernelFileState {
    * on. Appends can complete meanwhile, so readers would get zeros in their place.
    */
   private List<KernelAction> protectLaterAppends(Attributes now) {
-    if (isAppendMoved(now)) {
+    if (isAppendMoved(now) || isCachedAppendMoved(now)) {
       // A notification zeroes nothing. It makes the kernel discard the reply, and keep its pages.
-      return idle(concat(List.of(new DropPages(appendedEnd)), raise(now, true, false)));
+      long padded = isAppendMoved(now) ? appendedEnd : length;
+      return idle(concat(List.of(new DropPages(padded)), raise(now, true, false)));
     }
     if (appendedEnd != 0 && now.length() >= appendedEnd && waitingReads > 0) {
       // The reply could overtake that of the last append, which has the same length.
@@ -298,6 +306,14 @@ final class KernelFileState {
     return appendedEnd != 0
         && now.length() > appendedEnd
         && (length == UNKNOWN || (now.dataVersion() == version && now.length() > length));
+  }
+
+  /**
+   * Like {@link #isAppendMoved}, for appends through the page cache. The kernel has chosen the
+   * offset of one before a notification raised its length, and so has not counted its bytes.
+   */
+  private boolean isCachedAppendMoved(Attributes now) {
+    return cachesAppends && now.dataVersion() <= version && now.length() > length;
   }
 
   /**
@@ -546,6 +562,12 @@ final class KernelFileState {
   /** The kernel has copied a write into its pages. */
   void onBufferedWrite(long end) {
     recordPages(end);
+  }
+
+  /** That write is an append, and so starts at the kernel's length. */
+  void onBufferedAppend(long offset) {
+    cachesAppends = true;
+    length = length == UNKNOWN ? offset : length;
   }
 
   /**

@@ -73,6 +73,9 @@ public final class PageCacheIo {
   public Written writeBuffered(KernelWrite write, boolean isResent) throws IOException {
     CachedFile file = write.handle().file();
     file.record(state -> state.onBufferedWrite(write.offset() + write.bytes()));
+    if (write.appends()) {
+      file.record(state -> state.onBufferedAppend(write.offset()));
+    }
     Written written = write(write);
     executor.run(file, state -> state.onBufferedWriteStored(write, written.at(), isResent));
     return written;
