@@ -144,6 +144,35 @@ class ConcurrentAppendTest {
     }
   }
 
+  /** MPI-IO reads a range into a used buffer, ignores a short read, and writes it all back. */
+  @Test
+  void a_collective_write_repeats_the_unflushed_extension_of_another_host() {
+    try (Python ranks =
+        new Python(
+            """
+            import os
+            ROW, ROWS = 512, 64
+            def collective(file, row, column, value):
+                buffer = bytearray(b'?' * ROW * ROWS)
+                os.preadv(file, [buffer], row * ROW)
+                buffer[column::ROW] = value * ROWS
+                os.pwrite(file, buffer, row * ROW)
+
+            def run(*paths):
+                files = [os.open(path, os.O_RDWR | os.O_CREAT) for path in paths]
+                for step in range(4):
+                    os.fstat(files[1 - step % 2])
+                    os.pwrite(files[step % 2], b'a' * ROW * ROWS, step * ROW * ROWS)
+                    collective(files[1 - step % 2], step * ROWS, 1, b'b')
+                for file in files: os.close(file)
+                with open(paths[0], 'rb') as file:
+                    return file.read() == b'ab'.ljust(ROW, b'a') * ROWS * 4
+            """)) {
+      assertThat(ranks.ask("run('%s', '%s')".formatted(here.path("array"), there.path("array"))))
+          .isEqualTo("True");
+    }
+  }
+
   @Test
   void a_file_that_is_open_for_reading_and_appending_can_be_mapped() {
     try (Python host = new Python("import mmap\n")) {

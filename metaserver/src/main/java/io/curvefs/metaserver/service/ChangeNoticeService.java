@@ -13,6 +13,8 @@ import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.proto.ChangeNotice;
 import io.curvefs.proto.FileSpan;
+import io.curvefs.proto.GetInodes;
+import io.curvefs.proto.GetInodes.UpdateNotice;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.KeepOpenReply;
 import io.curvefs.proto.MutateRequest;
@@ -159,9 +161,16 @@ final class ChangeNoticeService {
     }
   }
 
+  /** Whether a request is for {@link #await}. */
+  static boolean isWait(GetInodes get) {
+    return get.getIdsCount() == 1
+        && (get.getAwaitedNotice() != 0 || get.getUpdateNotice() != UpdateNotice.NONE);
+  }
+
   /**
-   * Serves {@code GetInodes.awaited_notice}. A new leader knows the watchers only once all sessions
-   * have reported, and a former leader must not take their silence for an expired lease.
+   * Serves {@code GetInodes.awaited_notice} and {@code update_notice}. A new leader knows the
+   * watchers only once all sessions have reported, and a former leader must not take their silence
+   * for an expired lease.
    */
   static CompletableFuture<ReadReply> await(
       MetadataRaftGroup group, LeaderState leadership, ReadRequest request) {
@@ -172,10 +181,10 @@ final class ChangeNoticeService {
           .thenApply(
               any -> {
                 leadership.leases().expire();
-                return repeat(ContentChanges.UNKNOWN_NOTICE);
+                return repeat(ContentChanges.UNKNOWN_NOTICE).setShared(true).build();
               });
     }
-    long number = leadership.notices().inThisTerm(request.getGetInodes().getAwaitedNotice());
+    long continued = request.getGetInodes().getAwaitedNotice();
     ChangeNotices notices = leadership.notices();
     SessionId writer = sessionOf(request.getTarget());
     LongFunction<CompletableFuture<Long>> settle =
@@ -184,6 +193,17 @@ final class ChangeNoticeService {
                 ? CompletableFuture.completedFuture(0L)
                 : hold(group, notices.awaitSettled(file, writer, awaited))
                     .thenApply(isSettled -> isSettled ? 0 : awaited);
+    UpdateNotice kind = request.getGetInodes().getUpdateNotice();
+    if (kind != UpdateNotice.NONE) {
+      return settle
+          .apply(
+              notices.isOfThisTerm(continued)
+                  ? continued
+                  : notices.notifyUpdaters(file, writer, kind == UpdateNotice.FLUSH))
+          .thenApply(left -> repeat(left).setShared(notices.hasOtherUpdaters(file, writer)))
+          .thenCompose(reply -> group.barrier(leadership).thenApply(passed -> reply.build()));
+    }
+    long number = notices.inThisTerm(continued);
     return settle
         .apply(number)
         .thenCompose(
@@ -191,7 +211,7 @@ final class ChangeNoticeService {
                 left != 0
                     ? CompletableFuture.completedFuture(left)
                     : settle.apply(notices.onSynced(file, writer, number)))
-        .thenCompose(left -> group.barrier(leadership).thenApply(passed -> repeat(left)));
+        .thenCompose(left -> group.barrier(leadership).thenApply(passed -> repeat(left).build()));
   }
 
   private static CompletableFuture<Boolean> hold(
@@ -199,7 +219,7 @@ final class ChangeNoticeService {
     return group.scheduler().completeOnTimeout(wait, false, HOLD_MAX);
   }
 
-  private static ReadReply repeat(long notice) {
-    return ReadReply.newBuilder().setAwaitedNotice(notice).build();
+  private static ReadReply.Builder repeat(long notice) {
+    return ReadReply.newBuilder().setAwaitedNotice(notice);
   }
 }

@@ -111,8 +111,7 @@ record NamespaceReadService(
       group.foreground().record();
       return open(group, leadership, request, deadline);
     }
-    if (request.getGetInodes().getAwaitedNotice() != 0
-        && request.getGetInodes().getIdsCount() == 1) {
+    if (ChangeNoticeService.isWait(request.getGetInodes())) {
       return ChangeNoticeService.await(group, leadership, request);
     }
     if (request.hasAwaitUploads() || request.hasAwaitUploadRequests() || request.hasListPending()) {
@@ -565,12 +564,15 @@ record NamespaceReadService(
                 undoOpen(leadership, file, session, open, heldAlready);
                 return CompletableFuture.failedFuture(new ErrorCodeException(ErrorCode.ENOENT));
               }
+              boolean isShared =
+                  !leadership.leases().isSettled()
+                      || leadership.opens().isOpenByOthers(file, session);
               return CompletableFuture.completedFuture(
                   ReadLeaseGranter.lease(
                       leadership.leases(),
                       request,
                       readTimestamp,
-                      opened(namespace, file.inode())));
+                      opened(namespace, file.inode()).toBuilder().setShared(isShared).build()));
             });
   }
 

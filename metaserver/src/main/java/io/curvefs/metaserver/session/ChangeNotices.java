@@ -276,6 +276,43 @@ public final class ChangeNotices {
     return awaited;
   }
 
+  /**
+   * Notifies the other sessions that may read and write a file in place.
+   *
+   * @return the number to wait for, or 0 if there is no such session
+   */
+  public long notifyUpdaters(FileKey file, SessionId sender, boolean flushes) {
+    Map<SessionId, Long> others = opens.opensByOthers(file, sender);
+    ChangeNotice.Builder notice = ChangeNotice.newBuilder().setInode(file.inode().value());
+    notice.setUpdated(true).setFlush(flushes);
+    List<CompletableFuture<@Nullable Void>> woken = new ArrayList<>();
+    long number;
+    synchronized (this) {
+      number = ++lastNumber;
+      for (Map.Entry<SessionId, Long> open : others.entrySet()) {
+        Watcher watcher = watchers.get(open.getKey());
+        if (watcher != null && mayUpdate(file, open)) {
+          queue(open.getKey(), watcher, file, notice.build(), number);
+          woken.add(watcher.woken);
+        }
+      }
+    }
+    counters.notices.add(woken.size());
+    woken.forEach(poll -> poll.complete(null));
+    return woken.isEmpty() ? 0 : number;
+  }
+
+  /** Whether {@link #notifyUpdaters} would find a session. */
+  public boolean hasOtherUpdaters(FileKey file, SessionId session) {
+    return opens.opensByOthers(file, session).entrySet().stream()
+        .anyMatch(open -> mayUpdate(file, open));
+  }
+
+  private synchronized boolean mayUpdate(FileKey file, Map.Entry<SessionId, Long> open) {
+    Watcher watcher = watchers.get(open.getKey());
+    return watcher != null && !watcher.watchOf(file, open.getValue()).getNoUpdater();
+  }
+
   @GuardedBy("this")
   private boolean owes(SessionId session, FileKey file, long number) {
     ChangedFile changed = files.get(file);
@@ -285,7 +322,11 @@ public final class ChangeNotices {
 
   /** Returns a change's number if it is of this term, and otherwise one that covers all so far. */
   public synchronized long inThisTerm(long number) {
-    return number > firstNumber && number <= lastNumber ? number : ++lastNumber;
+    return isOfThisTerm(number) ? number : ++lastNumber;
+  }
+
+  public synchronized boolean isOfThisTerm(long number) {
+    return number > firstNumber && number <= lastNumber;
   }
 
   /**

@@ -133,6 +133,11 @@ public record FileHandleRecord(StateRecord record) {
     return isWritable() && (record.get(WRITABLE) & APPENDS) == 0;
   }
 
+  /** Whether the handle has O_RDWR and no O_APPEND. */
+  public boolean isUpdater() {
+    return mayRead() && mayWriteInPlace();
+  }
+
   public boolean hasWritten() {
     return record.get(HAS_WRITTEN) != 0;
   }

@@ -44,6 +44,9 @@ final class FileHandle {
   /** Whether the file's {@code FileWatch} counts this handle as a reader. */
   volatile boolean isWatchedReader;
 
+  /** Whether it is counted in the file's {@code Updaters}. */
+  volatile boolean isUpdater;
+
   FileHandle(
       SharedFileState file,
       CachedHandle cached,
@@ -60,6 +63,7 @@ final class FileHandle {
     this.cached = cached;
     this.refusesWrites = refusesWrites;
     this.isWatchedReader = isInherited && saved != null && saved.mayRead();
+    this.isUpdater = isInherited && saved != null && saved.isUpdater();
     this.failuresAtOpen = isInherited ? 0 : data.failures();
     this.inheritsLoss = isInherited && saved != null && saved.hasLostData();
     if (saved != null && saved.hasWritten()) {

@@ -109,6 +109,7 @@ public final class FileRequests {
       // Commit this mount's appends now, while the reader does not hold the lock of any page.
       open.data.commitAppends(Long.MAX_VALUE);
     }
+    boolean isRecalled = open != null && files.extensions.beforeReadAtEnd(open);
     return cache.getattr(
         inode,
         isOfWriter,
@@ -118,7 +119,7 @@ public final class FileRequests {
           } else {
             staleReads.checkLength(open.cached);
           }
-          Attributes found = attributesEvenIfRemoved(inode, open != null);
+          Attributes found = attributesEvenIfRemoved(inode, open != null && !isRecalled);
           vfs.snapshots().rejectIfDeleted(found);
           return found;
         });
@@ -200,6 +201,7 @@ public final class FileRequests {
           (flags & ACCESS_MODE) == WRITE_ONLY, (flags & APPEND) != 0, reply.isDirect());
     }
     files.remoteChanges.onOpened(open, reply.keepPages());
+    files.extensions.onOpened(open);
     return reply;
   }
 
@@ -264,6 +266,7 @@ public final class FileRequests {
     FileHandle open = files.get(write.handle);
     if (!write.has(APPEND)) {
       files.remoteChanges.beforeWriteInPlace(open);
+      files.extensions.beforeWrite(open, write.offset + src.remaining());
     }
     CachedHandle handle = open.cached;
     KernelWrite.Store store = () -> store(write, handle, src);

@@ -34,6 +34,7 @@ import org.jspecify.annotations.Nullable;
 final class OpenFiles {
   final PageCache pageCache;
   final RemoteChanges remoteChanges;
+  final ExtensionRecalls extensions;
   private final NamespaceClient namespace;
   private final MetaClient meta;
   private final FileIoProvider data;
@@ -86,6 +87,7 @@ final class OpenFiles {
     this.readAheadBytesMax = readAheadBytesMax;
     this.state = meta.state();
     this.handles = new HandleTable<>(state);
+    this.extensions = new ExtensionRecalls(namespace, meta, pageCache);
     this.remoteChanges = new RemoteChanges(namespace, meta, this);
     FileHandleRecord.inherit(state).forEach(this::inherit);
   }
@@ -418,6 +420,7 @@ final class OpenFiles {
           }
         }
       }
+      extensions.onReleased(released);
       remoteChanges.onReleased(released);
       namespace.close(inode);
       if (last) {

@@ -65,6 +65,7 @@ final class RemoteChanges {
   private CompletableFuture<?> onNotice(ChangeNotice notice, boolean isLate, long polledAt) {
     Attributes now = Attributes.of(notice.getFile());
     namespace.cacheIfNewer(now);
+    files.extensions.invalidateIfShared(now.id());
     ServedData served = servedData(now.id());
     long version = now.dataVersion();
     notice
@@ -86,7 +87,7 @@ final class RemoteChanges {
       served.onEndsAt(now.lengthWithPending(), version);
     }
     FileWatch watch = watches.watchOf(now.id());
-    if (watch != null) {
+    if (watch != null && (isSynced || notice.hasGrown() || notice.getOverwrittenCount() > 0)) {
       watch.setWantsSync(!isSynced);
     }
     return notices.add(notice, isLate);
@@ -321,6 +322,9 @@ final class RemoteChanges {
     } catch (ErrorCodeException e) {
       log.debug("cannot get the changed attributes of inode {}: {}", inode, e.getMessage());
       cache.dropPages(inode);
+    }
+    if (notice.getFlush()) {
+      files.extensions.flush(data);
     }
     data.served().mergeSoon();
     FileWatch watch = watches.watchOf(inode);

@@ -202,7 +202,9 @@ public final class Vfs {
 
   /** Returns how long the kernel may cache attributes; see {@link AttributeCachePolicy#timeout}. */
   public Duration attributeTimeout(Attributes inode, Duration ordinary) {
-    return inode.isRegular() && files.remoteChanges.needsRequests(inode.id())
+    return inode.isRegular()
+            && (files.remoteChanges.needsRequests(inode.id())
+                || files.extensions.needsRequests(inode.id()))
         ? Duration.ZERO
         : attributePolicy.timeout(inode, ordinary);
   }

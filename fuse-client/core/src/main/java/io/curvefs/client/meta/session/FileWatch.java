@@ -64,7 +64,13 @@ public final class FileWatch {
   /** Whether writes here would be merged with a change of which a notice has arrived. */
   private volatile boolean wantsSync;
 
+  private final Updaters updaters = new Updaters();
+
   FileWatch() {}
+
+  public Updaters updaters() {
+    return updaters;
+  }
 
   public void setWantsSync(boolean wants) {
     wantsSync = wants;
@@ -165,6 +171,7 @@ public final class FileWatch {
   /** Narrows the watch so that it omits similar changes, and returns whether there are readers. */
   synchronized boolean onNotice(ChangeNotice notice) {
     noticedVersion = notice.getFile().getDataVersion();
+    updaters.onNotice(notice);
     if (!isRead()) {
       if (notice.hasGrown() || notice.getOverwrittenCount() > 0) {
         clear();
@@ -190,6 +197,10 @@ public final class FileWatch {
   }
 
   synchronized Watch.Builder toMessage() {
-    return Watch.newBuilder().setSpan(span).setGrowth(watchesGrowth).setSync(wantsSync);
+    return Watch.newBuilder()
+        .setSpan(span)
+        .setGrowth(watchesGrowth)
+        .setSync(wantsSync)
+        .setNoUpdater(updaters.isEmpty());
   }
 }

@@ -367,10 +367,21 @@ public final class MetadataReader {
   /** See {@code GetInodes.awaited_notice}. Returns 0 when the wait is over. */
   long awaitNotices(InodeId inode, long notice, int session) throws ErrorCodeException {
     GetInodes.Builder get = GetInodes.newBuilder().addIds(inode.value()).setAwaitedNotice(notice);
-    return routes
-        .retryAfterSplit(
-            () -> read(routes.groupOf(inode), ReadRequest.newBuilder().setGetInodes(get), session))
-        .getAwaitedNotice();
+    return await(inode, get, session).getAwaitedNotice();
+  }
+
+  /** See {@code GetInodes.update_notice}. The leader holds the request for at most a second. */
+  public ReadReply notifyUpdaters(
+      InodeId inode, GetInodes.UpdateNotice kind, long awaited, int session)
+      throws ErrorCodeException {
+    GetInodes.Builder get = GetInodes.newBuilder().addIds(inode.value()).setAwaitedNotice(awaited);
+    return await(inode, get.setUpdateNotice(kind), session);
+  }
+
+  private ReadReply await(InodeId inode, GetInodes.Builder get, int session)
+      throws ErrorCodeException {
+    return routes.retryAfterSplit(
+        () -> read(routes.groupOf(inode), ReadRequest.newBuilder().setGetInodes(get), session));
   }
 
   public List<FileLock> locksOf(InodeId file) throws ErrorCodeException {

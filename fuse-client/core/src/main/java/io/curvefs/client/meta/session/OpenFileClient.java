@@ -10,6 +10,7 @@ import io.curvefs.proto.ReadRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -78,7 +79,7 @@ public final class OpenFileClient {
                       : RpcFutures.await(
                           reads.scheduler(),
                           reads.readLeased(group, request, session.id.value(), deadline)));
-      openFiles.opened(inode, number);
+      opened(inode, number, response.reply().getShared());
       return response;
     } catch (ErrorCodeException e) {
       if (e.isInDoubt()) {
@@ -111,11 +112,20 @@ public final class OpenFileClient {
     create.getCreateBuilder().setOpenNumber(number);
     try {
       MutationResult changed = mutations.changeOnce(parent, create);
-      openFiles.opened(new InodeId(changed.reply().getInode().getId()), number);
+      // Another mount may have found the file before a repeated request was answered.
+      opened(
+          new InodeId(changed.reply().getInode().getId()),
+          number,
+          changed.reply().getChangedBefore());
       return changed;
     } finally {
       openFiles.endOpen(number);
     }
+  }
+
+  private void opened(InodeId inode, long number, boolean isShared) {
+    openFiles.opened(inode, number);
+    Objects.requireNonNull(openFiles.watchOf(inode)).updaters().onOpened(isShared);
   }
 
   public boolean isOpen(InodeId inode) {

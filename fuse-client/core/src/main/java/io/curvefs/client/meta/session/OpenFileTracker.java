@@ -138,6 +138,9 @@ final class OpenFileTracker {
       if (handle.mayRead()) {
         watch.addReader(0, true);
       }
+      if (handle.isUpdater()) {
+        watch.updaters().add();
+      }
     }
   }
 
@@ -244,6 +247,7 @@ final class OpenFileTracker {
       OpenState state = stripe.open.computeIfAbsent(inode, i -> new OpenState());
       if (state.handles++ == 0 && number <= overtaken.getOrDefault(inode, 0L)) {
         state.watch.clear();
+        state.watch.updaters().onOvertaken();
       }
       // A later open may have been closed before this response arrived; reporting that close would
       // also close this open.
