@@ -113,6 +113,7 @@ class RecoverySmokeTest {
 
     assertThat(gc("--delete", "--force").get("deleted_objects").asInt()).isOne();
 
+    cluster.fs("release-held", "loaded").ok(); // the backup after the load holds it
     Await.until("its deletion", TIMEOUT, () -> objectsOfLength(200_002).isEmpty());
     assertTreeIsUnchanged();
   }
