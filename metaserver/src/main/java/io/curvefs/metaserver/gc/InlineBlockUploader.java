@@ -1,9 +1,11 @@
 package io.curvefs.metaserver.gc;
 
 import io.curvefs.error.ErrorCode;
+import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.group.InlineUploadQueue;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.proto.DrainInlineBlocks;
 import io.curvefs.proto.DropInlineBlocks;
@@ -30,6 +32,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.function.BooleanSupplier;
+import java.util.function.LongPredicate;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -161,8 +164,12 @@ public final class InlineBlockUploader {
     MaintenanceScheduler.attempt(
         led.group,
         () -> {
-          FileSystem fileSystem = fileSystems.get().get(led.queue.rows().fileSystem());
-          for (QueuedUpload upload : led.queue.startDue(nanoTime.getAsLong(), fileSystem != null)) {
+          int id = led.queue.rows().fileSystem();
+          FileSystem fileSystem = fileSystems.get().get(id);
+          LongPredicate keepsGarbage =
+              inode -> led.leadership.mergeGrace().keepsNew(new FileKey(id, new InodeId(inode)));
+          for (QueuedUpload upload :
+              led.queue.startDue(nanoTime.getAsLong(), fileSystem != null, keepsGarbage)) {
             put(led, Objects.requireNonNull(fileSystem), upload)
                 .whenCompleteAsync((done, failure) -> endUpload(led, upload, failure), thread);
           }

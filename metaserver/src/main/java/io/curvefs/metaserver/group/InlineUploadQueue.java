@@ -20,6 +20,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongPredicate;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
@@ -67,6 +68,9 @@ public final class InlineUploadQueue {
   }
 
   private final InlineBlockRows rows;
+
+  /** The blocks up to this log index were queued before this term. */
+  private final long inheritedLogIndex;
 
   /** In the order in which they began to wait. */
   @GuardedBy("this")
@@ -121,6 +125,7 @@ public final class InlineUploadQueue {
       inherited.mayBeInBucket = true;
     }
     isProbing = !blocks.isEmpty();
+    inheritedLogIndex = lastLogIndex;
   }
 
   public InlineBlockRows rows() {
@@ -177,8 +182,10 @@ public final class InlineUploadQueue {
    * Returns the blocks to upload now, awaited ones first. Each needs an {@link #endUpload}.
    *
    * @param hasBucket if false, only finishes unreferenced blocks
+   * @param keepsGarbage whether an inode's unreferenced blocks must stay readable for now
    */
-  public synchronized List<QueuedUpload> startDue(long now, boolean hasBucket) {
+  public synchronized List<QueuedUpload> startDue(
+      long now, boolean hasBucket, LongPredicate keepsGarbage) {
     nowNanos = now;
     resume(
         block -> {
@@ -207,7 +214,10 @@ public final class InlineUploadQueue {
       if (rows.view().get(RowKeys.orphan(rows.fileSystem(), block.row.getInode())) != null) {
         block.delayNanos = ORPHAN_DELAY_NANOS;
       }
-      if (!rows.isReferenced(block.row)) {
+      // Only an earlier leader can have collected a block's garbage without cancelling it here.
+      boolean isKept =
+          block.row.getLogIndex() > inheritedLogIndex && keepsGarbage.test(block.row.getInode());
+      if (!isKept && !rows.isReferenced(block.row)) {
         finish(block);
       } else if (hasBucket && isDue(block)) {
         block.mayBeInBucket = true;

@@ -62,6 +62,7 @@ final class ChangeNoticeService {
       MetadataRaftGroup group, LeaderState leadership, MutateRequest request) {
     FileKey file = changedFile(request);
     if (file != null
+        && !request.getCommit().getAppend()
         && (request.getCommit().hasExpected() || request.getCommit().getStagedCount() > 0)
         && leadership.opens().isOpenByOthers(file, sessionOf(request.getTarget()))) {
       byte[] applied = Objects.requireNonNull(group.rows().get(RowKeys.appliedIndex()));

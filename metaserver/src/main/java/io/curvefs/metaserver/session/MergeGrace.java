@@ -45,6 +45,11 @@ public final class MergeGrace {
     return logIndex > keptAfter(file) && opens.isOpen(file);
   }
 
+  /** Whether the garbage that a file leaves now must stay. */
+  public boolean keepsNew(FileKey file) {
+    return keeps(file, Long.MAX_VALUE);
+  }
+
   private synchronized long keptAfter(FileKey file) {
     advance();
     return previous.getOrDefault(file, current.getOrDefault(file, Long.MAX_VALUE));
