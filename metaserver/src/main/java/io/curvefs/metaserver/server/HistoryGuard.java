@@ -5,7 +5,6 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
-import io.curvefs.metaserver.coordinator.table.IdFloors;
 import io.curvefs.metaserver.history.BucketWitness;
 import io.curvefs.metaserver.history.GroupHistory;
 import io.curvefs.metaserver.membership.ClusterMap;
@@ -15,7 +14,6 @@ import io.curvefs.metaserver.store.RowStoreClosedException;
 import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.proto.CoordinateReply;
-import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.HistoryPosition;
 import io.curvefs.proto.KeepOpenReply;
 import io.curvefs.proto.MutateReply;
@@ -53,15 +51,6 @@ record HistoryGuard(HostedGroups groups, ClusterMap map, BucketWitness buckets) 
         ? RpcErrors.failed(new NotLeaderException(null))
         : RpcErrors.failedWith(
             ErrorCode.BUSY, "the metaserver has started, and compares its state with the buckets");
-  }
-
-  /** Makes a new session's id exceed those that the buckets know of. */
-  CoordinateRequest withSessionFloor(CoordinateRequest open) {
-    CoordinateRequest.Builder raised = open.toBuilder();
-    raised
-        .getOpenSessionBuilder()
-        .setIdMin(IdFloors.above(open.getOpenSession().getIdMin(), buckets.sessionFloor()));
-    return raised.build();
   }
 
   /** Handles {@code ReconfigureGroupRequest.seen}. */

@@ -328,6 +328,7 @@ public final class MetaServer implements AutoCloseable {
             scheduler,
             resources.add(scheduler.newElasticPool("bucket-witness", WITNESS_THREADS)),
             evidence -> fatal.accept(rollbackAdvice(evidence, directory)));
+    coordinator.setSessionFloor(witness::sessionFloor);
     HistoryGuard history = new HistoryGuard(hosted, map, witness);
     RunningWork work = new RunningWork();
     CoordinatorJobs coordinatorJobs =

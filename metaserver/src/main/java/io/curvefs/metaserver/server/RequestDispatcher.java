@@ -202,8 +202,7 @@ record RequestDispatcher(
         () ->
             request.hasOpenSession()
                 ? history.afterComparison(
-                    RaftGroupId.COORDINATOR,
-                    () -> coordinator.handle(history.withSessionFloor(request)))
+                    RaftGroupId.COORDINATOR, () -> coordinator.handle(request))
                 : coordinator.handle(request);
     return request.hasSeen()
         ? history.serve(RaftGroupId.COORDINATOR, 0, request.getSeen(), work)

@@ -28,6 +28,7 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
+import java.util.function.IntSupplier;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -44,6 +45,7 @@ public final class Coordinator {
   private final LongSupplier nanoTime;
   private final ProgressClock sessionClock;
   private volatile @Nullable LeaderTerm leaderTerm;
+  private volatile IntSupplier sessionFloor = () -> 0;
 
   /** The in-memory state of one leadership term. */
   public record LeaderTerm(
@@ -120,6 +122,15 @@ public final class Coordinator {
             }
           }
         });
+  }
+
+  /** Sets the source of a number above the session ids that a lost history has used. */
+  public void setSessionFloor(IntSupplier floor) {
+    sessionFloor = floor;
+  }
+
+  public int sessionFloor() {
+    return sessionFloor.getAsInt();
   }
 
   public Scheduler scheduler() {

@@ -70,7 +70,11 @@ public record SessionRequestHandler(
                     .setInlineBlocks(true)
                     .setFollowsSplits(true)
                     .setSince(coordinator.now()))
-            .setIdMin(IdFloors.session(tables, request.getIdMin(), coordinator.idSeconds()));
+            .setIdMin(
+                IdFloors.session(
+                    tables,
+                    IdFloors.above(request.getIdMin(), coordinator.sessionFloor()),
+                    coordinator.idSeconds()));
     return coordinator.propose(
         leaderTerm,
         CoordinatorChange.newBuilder().setOpenSession(open),
