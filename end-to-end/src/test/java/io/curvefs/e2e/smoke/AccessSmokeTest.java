@@ -142,6 +142,19 @@ class AccessSmokeTest {
     assertThat(mount.path("file")).hasContent("one\ntwo\nthree\n");
   }
 
+  @Test
+  @Order(5)
+  void a_token_mounts_after_a_restart_has_read_the_session_ids_in_the_bucket() {
+    mount.unmount();
+    cluster.fs("backup", "train").ok();
+    cluster.metaserver(1).stop();
+    cluster.startMetaserver(1);
+
+    mount.mountWith("cache_size=0", "token_file=" + tokens);
+
+    assertThat(mount.path("file")).hasContent("one\ntwo\nthree\n");
+  }
+
   private static Path addToken(Path file, String note) throws IOException {
     String token = cluster.members("token", "create", "--fs", "train", "--note", note).ok().out();
     return Files.writeString(file, token, StandardOpenOption.CREATE, StandardOpenOption.APPEND);
