@@ -34,7 +34,7 @@ final class Directories {
         try {
           Files.copy(entry, to.resolve(from.relativize(entry)));
         } catch (NoSuchFileException deleted) {
-          break;
+          // The other entries are still needed, because a temporary file may be in neither list.
         }
       }
     } while (!before.equals(sizes(from)));
