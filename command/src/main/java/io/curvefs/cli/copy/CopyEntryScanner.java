@@ -123,6 +123,9 @@ final class CopyEntryScanner implements Closeable {
         return;
       }
       entry.setInode(LocalInodes.of(path, status));
+      if (status.isSymlink() && copy != null && leadsTo(path, copy)) {
+        throw new IOException(ExtraEntries.LINKED);
+      }
       if (!status.isDirectory()) {
         if (status.links() > 1) {
           trackLink(status, entry);
@@ -143,6 +146,13 @@ final class CopyEntryScanner implements Closeable {
         queued.add(failed(entry, path, e));
       }
     }
+  }
+
+  /** Whether the copy of a link would replace the very file that it leads to. */
+  private static boolean leadsTo(Path link, Path copy) throws IOException {
+    return Files.isRegularFile(copy, LinkOption.NOFOLLOW_LINKS)
+        && Files.exists(link)
+        && link.toRealPath().equals(copy);
   }
 
   private static Found failed(CopyEntry.Builder entry, Path path, IOException failure) {

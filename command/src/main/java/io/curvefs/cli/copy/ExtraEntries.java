@@ -22,11 +22,15 @@ import java.util.Set;
 /**
  * Finds the entries of a destination that its source directory lacks, or has as a directory in
  * place of a file or the reverse. An entry is extra only if the source says so when it is asked for
- * that name; any other error keeps the entry. Filtered entries, snapshot directories, mount points
- * and the directories above them are never extra. The walk uses descriptors, so that a symbolic
- * link that appears meanwhile cannot lead it out of the destination. Single use.
+ * that name; any other error keeps the entry. Filtered entries, snapshot directories, mount points,
+ * directories to which the source links, and the directories above them are never extra. The walk
+ * uses descriptors, so that a symbolic link that appears meanwhile cannot lead it out of the
+ * destination. Single use.
  */
 final class ExtraEntries {
+  /** Why an entry of the destination stays. */
+  static final String LINKED = "the source is a link to it; leave it out with --exclude";
+
   /** Removes one entry, which for a directory must be empty. */
   @FunctionalInterface
   interface Removal {
@@ -110,6 +114,10 @@ final class ExtraEntries {
         return false;
       }
       isExtra = isParentExtra || sourceLacks(path, isDirectory);
+      if (isExtra && isDirectory && !isParentExtra && sourceLinksInto(path)) {
+        visitor.failed(path, LINKED);
+        return false;
+      }
       if (isDirectory) {
         directory = parent.newDirectoryStream(name, LinkOption.NOFOLLOW_LINKS);
       }
@@ -130,6 +138,12 @@ final class ExtraEntries {
         && isEmpty
         && filter.accepts(text + "/")
         && visitor.found(path, () -> parent.deleteDirectory(name));
+  }
+
+  /** A directory that has already been moved is often replaced by a link to its only copy. */
+  private boolean sourceLinksInto(Path path) throws IOException {
+    Path link = source.resolve(path);
+    return Files.exists(link) && link.toRealPath().startsWith(destination.resolve(path));
   }
 
   private boolean sourceLacks(Path path, boolean isDirectory) throws IOException {

@@ -1,10 +1,11 @@
 package io.curvefs.cli.copy;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.cli.local.FileStatus;
 import io.curvefs.cli.support.NioExceptionMessages;
-import io.curvefs.client.control.MountTable;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.importing.ImportFilter;
+import io.curvefs.client.vfs.ControlXattrs;
 import java.io.IOException;
 import java.nio.file.DirectoryNotEmptyException;
 import java.nio.file.DirectoryStream;
@@ -12,6 +13,7 @@ import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Removes the {@link ExtraEntries} of a destination for {@code --delete}, or lists them for a dry
@@ -39,8 +41,8 @@ final class ExtraEntryRemover implements ExtraEntries.Visitor {
   /**
    * Removes the extra entries below a real path.
    *
-   * @throws IOException if the source is empty, cannot be listed completely, or is in the
-   *     destination; nothing is removed then
+   * @throws IOException if the source is empty, cannot be listed completely, or if one tree is in
+   *     the other; nothing is removed then
    */
   void run(Path destination) throws IOException {
     try (DirectoryStream<Path> entries = Files.newDirectoryStream(source)) {
@@ -48,28 +50,27 @@ final class ExtraEntryRemover implements ExtraEntries.Visitor {
         throw refusal("is empty", "check that it is mounted, or use 'curvefs remove'");
       }
     }
-    if (contains(destination)) {
-      throw refusal("is inside the destination", "move it out first");
-    }
+    requireSeparate(destination);
     new ExtraEntries(source, destination, filter, this).walk();
   }
 
-  /**
-   * Looks for the source under each tail of its path, because it may be reached through another
-   * mount of the same file system, whose inode numbers are the same.
-   */
-  private boolean contains(Path destination) throws IOException {
-    Path path = MountTable.containing(source).map(one -> one.inFileSystem(source)).orElse(source);
-    for (int first = 0; first < path.getNameCount(); first++) {
-      Path candidate = destination.resolve(path.subpath(first, path.getNameCount()));
-      if (Files.isDirectory(candidate, LinkOption.NOFOLLOW_LINKS)) {
-        FileStatus found = FileStatus.of(candidate);
-        if (found.key().inode() == sourceAtStart.key().inode()) {
-          return true;
-        }
-      }
+  /** The two trees may be reached through different mounts of one file system. */
+  private void requireSeparate(Path destination) throws IOException {
+    Path from = location(source);
+    Path to = from == null ? null : location(destination);
+    if (source.startsWith(destination) || (from != null && to != null && from.startsWith(to))) {
+      throw refusal("is inside the destination", "move it out first");
     }
-    return source.startsWith(destination);
+    if (from != null && to != null && to.startsWith(from)) {
+      throw refusal("contains the destination", "choose a destination outside the source");
+    }
+  }
+
+  /** Returns a directory's file system followed by its path there; null outside CurveFS. */
+  private static @Nullable Path location(Path directory) throws IOException {
+    ByteString value =
+        new LocalXattrs(directory).get(ByteString.copyFromUtf8(ControlXattrs.LOCATION));
+    return value == null ? null : FileNameCodec.path("/" + FileNameCodec.of(value));
   }
 
   @Override

@@ -270,6 +270,35 @@ class CopyTest {
   }
 
   @Test
+  void delete_recognizes_nested_trees_through_another_mount() {
+    Shell.bash(mount.root(), "mkdir -p nested/{inner,inner2}; touch nested/{top,inner/only}");
+    Mount inner = cluster.mount(mount.fileSystem(), "subdir=/nested/inner");
+    try {
+      assertThat(copy("--delete", inner.root(), mount.path("nested")).oneLineError())
+          .contains("is inside the destination");
+      assertThat(copy("--delete", mount.path("nested"), inner.root()).oneLineError())
+          .contains("contains the destination");
+      copy("--delete", inner.root(), mount.path("nested/inner2")).ok();
+    } finally {
+      inner.unmount();
+    }
+    assertThat(Shell.bash(mount.path("nested"), "find . -type f | sort").lines())
+        .containsExactly("./inner/only", "./inner2/only", "./top");
+  }
+
+  @Test
+  void delete_keeps_what_the_source_has_replaced_by_a_link_to_it() throws IOException {
+    Shell.bash(mount.root(), "mkdir -p staged/data; echo moved | tee staged/{file,data/only}");
+    Files.createSymbolicLink(local.resolve("data"), mount.path("staged/data"));
+    Files.createSymbolicLink(local.resolve("file"), mount.path("staged/file"));
+
+    assertThat(copy("--delete", local, mount.path("staged")).err())
+        .contains("data: not removed: the source is a link to it", "file: the source is a link");
+    assertThat(mount.path("staged/file")).hasContent("moved");
+    assertThat(mount.path("staged/data/only")).hasContent("moved");
+  }
+
+  @Test
   void entries_that_would_leave_the_destination_are_skipped() {
     Shell.bash(
         mount.root(),
