@@ -132,15 +132,16 @@ class QuickstartTest {
             LocalClusterArguments.line(store, "--no-auth"));
     Files.writeString(pidFile, open.pid() + "\n");
     String meta = "--meta=" + LocalClusterArguments.address(settings.metaPort());
-    Shell.run(
+    Shell.Result set =
+        Shell.run(
             Checkout.CURVEFS,
             "fs",
             "set",
             "quickstart",
             "--access-key=quickstart",
             "--secret-key=quickstart",
-            meta)
-        .ok();
+            meta);
+    assertThat(set.exit()).as("3 while the killed mount has a session: %s", set.err()).isIn(0, 3);
   }
 
   private void assertStoreIsClosed(String output) throws IOException {

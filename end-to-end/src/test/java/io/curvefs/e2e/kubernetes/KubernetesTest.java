@@ -228,7 +228,7 @@ class KubernetesTest {
             + " --set memcached.enabled=true,memcached.listen=nodeIP,memcached.memory=256M");
     String admin = "kubectl exec curvefs-metaserver-1 -- curvefs ";
     cluster.await(admin + "cachecluster add nodes 10.1.0.1:11211");
-    cluster.run(admin + "cachecluster bind nodes --fs train");
+    cluster.await(admin + "cachecluster bind nodes --fs train");
     evictDataset();
 
     cluster.apply(example("warmup-job.yaml"));
