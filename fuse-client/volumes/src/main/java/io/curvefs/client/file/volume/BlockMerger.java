@@ -149,9 +149,7 @@ final class BlockMerger {
         }
         target = copies.containsKey(block) ? copies.get(block) : tryTakeCopy(current);
         if (target == null) {
-          Overwrite kind =
-              current.end() * BLOCK > base.length() ? Overwrite.PART : pages.overwriteOf(block);
-          WriteIntents.Permit permit = tryClaim(current, base, kind);
+          WriteIntents.Permit permit = tryClaim(current, base, kindOnFullVolume(current, base));
           if (permit != null) {
             if (!writeInPlace(permit, current, base, content)) {
               return false;
@@ -216,12 +214,27 @@ final class BlockMerger {
    * flushes would only use what the one before has put into quarantine.
    */
   private BlockRun awaitCopy(BlockRun of, FileVersion base) throws ErrorCodeException {
-    if (of.end() * BLOCK > base.length() && pages.endBefore(of.end() * BLOCK) > base.length()) {
+    if (extendsFile(of, base)) {
       throw new ErrorCodeException(ErrorCode.ENOSPC);
     }
     int count = pool.earmark(inode, 1, 1, addressBefore(of), of.fileBlock());
     isVolumeFull = false;
     return addCopy(of, pool.take(count, addressBefore(of)));
+  }
+
+  private boolean extendsFile(BlockRun block, FileVersion base) {
+    return pages.endBefore(block.end() * BLOCK) > base.length();
+  }
+
+  /** A lost host's intents last until it is fenced, so they must not make an overwrite fail. */
+  private Overwrite kindOnFullVolume(BlockRun block, FileVersion base) {
+    if (extendsFile(block, base)) {
+      return Overwrite.PART;
+    }
+    boolean isWhole =
+        block.end() * BLOCK <= base.length()
+            && pages.overwriteOf(block.fileBlock()) == Overwrite.WHOLE;
+    return isWhole ? Overwrite.WHOLE : Overwrite.REPEATING;
   }
 
   /** Returns the address that the copy of a block should follow. */

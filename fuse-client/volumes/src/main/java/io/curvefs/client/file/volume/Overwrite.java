@@ -7,7 +7,8 @@ enum Overwrite {
 
   /**
    * It covers the block, but has {@link RepeatedBytes}. No other live mount may write the block. A
-   * lost host does not prevent it, so that a database stays in place after a failover.
+   * lost host does not prevent it, so that a database stays in place after a failover. On a full
+   * volume, this also applies to a {@link #PART} that does not extend the file.
    */
   REPEATING,
 

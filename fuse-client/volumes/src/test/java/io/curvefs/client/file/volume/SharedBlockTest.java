@@ -221,6 +221,25 @@ class SharedBlockTest {
   }
 
   @Test
+  void a_lost_host_prevents_only_appends_on_a_full_volume() throws IOException {
+    writeAndFlush(on.file, 0, filled(5_000, 1));
+    on.intentStore.lostWriters.add(1L);
+    on.meta.grow(-200_000);
+    on.pool.releaseSpare(true);
+    VolumeFile successor = on.openElsewhere();
+
+    writeAndFlush(successor, 4_000, filled(512, 2));
+    setLength(successor, 6_000);
+    assertIsOutOfSpace(() -> appendAndFlush(successor, "line"));
+
+    byte[] expected = Arrays.copyOf(filled(5_000, 1), 6_000);
+    Arrays.fill(expected, 4_000, 4_512, (byte) 2);
+    on.assertHolds(expected);
+    on.meta.grow(200_000);
+    successor.flush();
+  }
+
+  @Test
   void a_second_appender_gets_an_error_on_a_full_volume_and_keeps_its_line() throws IOException {
     appendAndFlush(on.file, "one ");
     VolumeFile second = on.openElsewhere();
