@@ -14,6 +14,9 @@ import java.util.Optional;
 public record ReuseSlot(int index) {
   public static final int COUNT = 40;
 
+  /** Its group takes part in every restore. */
+  public static final ReuseSlot FIRST = new ReuseSlot(0);
+
   /** The part of a slot that frames the record. */
   public static final int FRAME_BYTES = 32;
 

@@ -34,6 +34,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** After a restore or rebuild, a file on volumes has its own data, or fails to read. */
 @Timeout(240)
@@ -144,9 +146,11 @@ class ReusedBlocksTest {
     assertIntact("kept", "added");
   }
 
-  @Test
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
   @Tag("long")
-  void a_rebuild_from_an_old_replica_fails_the_files_that_were_released_since() throws Exception {
+  void a_rebuild_from_an_old_replica_fails_the_files_that_were_released_since(boolean hasRun)
+      throws Exception {
     write("old", 4);
     cluster.stop(SERVER);
     Path survivor = directory.resolve("survivor");
@@ -161,6 +165,15 @@ class ReusedBlocksTest {
 
     loseServer();
     Files.move(survivor, data());
+    if (hasRun) { // and has repeated the log indexes of the lost history
+      cluster.start(SERVER);
+      mount();
+      for (int i = 0; i < 40; i++) {
+        write("empty " + i, 0);
+      }
+      unmount();
+      cluster.stop(SERVER);
+    }
     assertThat(Curvefs.run("cluster", "rebuild", "--data-dir", data().toString(), "--yes"))
         .isZero();
     cluster.start(SERVER);

@@ -5,7 +5,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.hold.RestoredHolds;
 import io.curvefs.metaserver.raft.InitialSnapshotWriter;
 import io.curvefs.metaserver.state.InodeNumbering;
-import io.curvefs.metaserver.state.ReuseRows;
+import io.curvefs.metaserver.state.RestoredVolumeMarker;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
@@ -140,15 +140,10 @@ public final class DataDirectoryRestorer {
     store.write(changes);
   }
 
-  /** See {@link ReuseRows#markRestored}. */
-  public static void markVolumesRestored(Map<Integer, ReplicaRowStore> stores, int group) {
-    ReplicaRowStore coordinator = stores.get(RaftGroupId.COORDINATOR.value());
-    if (coordinator != null) {
-      ReplicaRowStore store = Objects.requireNonNull(stores.get(group));
-      WriteSet changes = new WriteSet(store);
-      ReuseRows.markRestored(coordinator, group, changes);
-      store.write(changes);
-    }
+  /** See {@link RestoredVolumeMarker}. */
+  public static void markVolumesRestored(Map<Integer, ReplicaRowStore> stores, boolean mayHaveRun) {
+    RestoredVolumeMarker marker = new RestoredVolumeMarker(stores, mayHaveRun);
+    stores.forEach((group, store) -> marker.mark(group, store::write));
   }
 
   private static void completeHolds(Map<Integer, ReplicaRowStore> stores, WallClock taken) {
@@ -224,7 +219,7 @@ public final class DataDirectoryRestorer {
           progress.accept(backup.position());
         }
         completeHolds(stores, backup.header()::getTime);
-        stores.forEach((group, store) -> markVolumesRestored(stores, group));
+        markVolumesRestored(stores, /* mayHaveRun= */ false);
         stores.values().forEach(store -> markRolledBack(store, backup.header()::getTime));
         stores.values().forEach(ReplicaRowStore::flush);
         return marked;

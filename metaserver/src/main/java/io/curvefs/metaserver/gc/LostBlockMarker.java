@@ -80,7 +80,7 @@ record LostBlockMarker(MetadataRaftGroup group, LeaderState leadership, FileSyst
   /** Returns the fork. */
   private long compare(VolumeHistory history, ReuseRecord record) throws ErrorCodeException {
     long fork = ReuseRecords.forkOf(record, history);
-    BlockSpans released = ReuseRecords.releasedAfter(record, fork);
+    BlockSpans released = ReuseRecords.lostBy(record, history);
     boolean isAbandoned = fork < history.getRestoredAt();
     if (released.isEmpty() && !isAbandoned) {
       return fork;

@@ -105,7 +105,11 @@ public final class ReuseRecordDispatcher {
     ReuseState state = ReuseRows.state(rows, fileSystem);
     if (turn.request.getTerm() == term) {
       for (StoredReuseRecord read : turn.request.getReadList()) {
-        onRead(read, ReuseRows.history(state, read.getVolume()), ReuseRows.appliedIndex(rows));
+        onRead(
+            read,
+            turn.slot,
+            ReuseRows.history(state, read.getVolume()),
+            ReuseRows.appliedIndex(rows));
       }
       turn.request.getWrittenList().forEach(written -> onWritten(written, turn.session));
     }
@@ -124,7 +128,8 @@ public final class ReuseRecordDispatcher {
   }
 
   @GuardedBy("this")
-  private void onRead(StoredReuseRecord read, VolumeHistory history, long appliedIndex) {
+  private void onRead(
+      StoredReuseRecord read, ReuseSlot slot, VolumeHistory history, long appliedIndex) {
     VolumeRecord volume = volume(read.getVolume());
     if (volume.stored == null) {
       ReuseRecord.Builder record =
@@ -133,6 +138,9 @@ public final class ReuseRecordDispatcher {
                   : read.getRecord())
               .toBuilder();
       while (record.getForksCount() < history.getHistory()) { // the volume itself went back
+        record.addForks(0);
+      }
+      if (ReuseRecords.hasRunWithout(slot, history, read.getFirstForkGroupsList())) {
         record.addForks(0);
       }
       volume.stored = record.build();
@@ -189,11 +197,7 @@ public final class ReuseRecordDispatcher {
     if (history.getRestoredAt() != 0) {
       return history.hasFork() && !volume.isForked
           ? new RecordWrite(
-              ReuseRecords.forked(stored, history.getFork(), bytesMax),
-              List.of(),
-              true,
-              turn.session,
-              now)
+              ReuseRecords.forked(stored, history, bytesMax), List.of(), true, turn.session, now)
           : null;
     }
     return volume.waiting.isEmpty()

@@ -117,11 +117,11 @@ public final class ClusterRebuild implements AutoCloseable {
     Map<Integer, RebuiltGroup> groups = new TreeMap<>();
     for (int id : ids) {
       used.add(copy(id, new SalvageReplay()));
-      DataDirectoryRestorer.markVolumesRestored(stores, id);
       RebuiltGroup group = new RebuiltGroup(id, store(id), store(id)::write, clock);
       group.change(rows -> rows.delete(SplitKeys.seal()));
       groups.put(id, group);
     }
+    DataDirectoryRestorer.markVolumesRestored(stores, /* mayHaveRun= */ true);
 
     WriteSet changes = new WriteSet(coordinator);
     GroupReconciler reconciler = new GroupReconciler(changes, groups, clock);

@@ -29,6 +29,7 @@ import io.curvefs.proto.GetSpace;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.SpaceUsage;
+import io.curvefs.proto.SyncReuse;
 import io.curvefs.proto.SyncReuseReply;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.space.ReuseSlot;
@@ -128,16 +129,18 @@ final class SpaceQueryService {
     }
     Optional<ReuseSlot> slot =
         ReuseSlot.of(fileSystem.getPartitionGroupsList(), group.id().value());
-    if (slot.isEmpty()) {
-      return CompletableFuture.completedFuture(ReadReply.getDefaultInstance());
-    }
+    SyncReuse step =
+        request.hasRecordReuse()
+            ? request.getRecordReuse()
+            : request.getCompareReuse().toBuilder().clearAcceptLost().build();
     ReuseRecordDispatcher.Turn turn =
         new ReuseRecordDispatcher.Turn(
-            request.hasRecordReuse()
-                ? request.getRecordReuse()
-                : request.getCompareReuse().toBuilder().clearAcceptLost().build(),
+            // A group without a slot takes no volumes, and so assigns no reads or writes.
+            slot.isPresent()
+                ? step
+                : SyncReuse.newBuilder().setAcceptLost(step.getAcceptLost()).build(),
             request.hasRecordReuse() ? request.getTarget().getSession() : 0,
-            slot.get(),
+            slot.orElse(ReuseSlot.FIRST),
             Duration.ofSeconds(fileSystem.getVolumeStorage().getQuarantineSeconds()));
     SyncReuseReply reply =
         leadership.reuse(fileSystem.getId()).sync(turn, group.rows(), fileSystem.getId());

@@ -4,15 +4,18 @@ import io.curvefs.proto.ReleasedBlocks;
 import io.curvefs.proto.ReuseRecord;
 import io.curvefs.proto.VolumeHistory;
 import io.curvefs.space.BlockSpans;
+import io.curvefs.space.ReuseSlot;
 import io.curvefs.space.VolumeLayout;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.Comparator;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Objects;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -43,7 +46,9 @@ public final class ReuseRecords {
   /** Returns the substitute for a damaged record, in which every earlier state has lost all. */
   public static ReuseRecord unknownBefore(long logIndex, int history) {
     return with(
-        ReuseRecord.newBuilder().addAllForks(Collections.nCopies(history, 0L)),
+        ReuseRecord.newBuilder()
+            .addAllForks(Collections.nCopies(history, 0L))
+            .setMergedUpTo(logIndex),
         List.of(new Released(0, VolumeLayout.BLOCKS_MAX, logIndex, 0)));
   }
 
@@ -54,8 +59,38 @@ public final class ReuseRecords {
         .reduce(restored.getRestoredAt(), Math::min);
   }
 
+  /**
+   * Whether a cluster that lacked a restored group has used the volume since the group's backup.
+   * The group's own record has no fork from that cluster.
+   */
+  public static boolean hasRunWithout(
+      ReuseSlot slot, VolumeHistory restored, List<Integer> firstForkGroups) {
+    return restored.getRestoredAt() != 0
+        && firstForkGroups.stream()
+            .skip(restored.getFirstHistory())
+            .anyMatch(groups -> groups != 0 && groups <= slot.index());
+  }
+
+  /**
+   * Returns the numbers of the blocks that a restored state may have lost. A server that has run
+   * from an old disk has repeated log indexes of the lost history. But no file can have a block
+   * that was freed after the last one was added, so the exact ranges count from there.
+   */
+  public static BlockSpans lostBy(ReuseRecord record, VolumeHistory restored) {
+    long fork = forkOf(record, restored);
+    long earliest =
+        restored.hasLastAddedAt()
+            ? Math.max(
+                restored.getLastAddedAt(), Math.max(record.getMergedUpTo(), restored.getBegunAt()))
+            : fork;
+    return BlockSpans.of(
+        Stream.of(fork, Math.min(fork, earliest))
+            .flatMap(index -> releasedAfter(record, index).spans().stream())
+            .toList());
+  }
+
   /** Returns the numbers of the blocks that files may have lost after a log index. */
-  public static BlockSpans releasedAfter(ReuseRecord record, long logIndex) {
+  static BlockSpans releasedAfter(ReuseRecord record, long logIndex) {
     return spans(
         ranges(record).stream()
             .filter(range -> range.unusedAt < logIndex && logIndex < range.freed)
@@ -63,7 +98,8 @@ public final class ReuseRecords {
   }
 
   /** Starts a new history. Its own backups come after all that was released in the others. */
-  public static ReuseRecord forked(ReuseRecord record, long fork, int bytesMax) {
+  public static ReuseRecord forked(ReuseRecord record, VolumeHistory restored, int bytesMax) {
+    long fork = restored.getFork();
     List<Released> kept =
         ranges(record).stream()
             .filter(range -> range.unusedAt < fork)
@@ -72,7 +108,14 @@ public final class ReuseRecords {
                     new Released(
                         range.block, range.count, Math.min(range.freed, fork + 1), range.unusedAt))
             .toList();
-    return fitted(record.toBuilder().addForks(fork), kept, bytesMax);
+    ReuseRecord.Builder next =
+        record.toBuilder()
+            .addForks(fork)
+            .addAllForkGroups(
+                Collections.nCopies(record.getForksCount() - record.getForkGroupsCount(), 0))
+            .addForkGroups(restored.getGroups())
+            .setMergedUpTo(Math.min(record.getMergedUpTo(), fork + 1));
+    return fitted(next, kept, bytesMax);
   }
 
   public static ReuseRecord plus(ReuseRecord record, Collection<Released> more, int bytesMax) {
@@ -86,7 +129,13 @@ public final class ReuseRecords {
     List<Released> ranges = all;
     ReuseRecord record = with(next, ranges);
     while (record.getSerializedSize() > bytesMax && ranges.size() > RANGES_MIN) {
+      Set<Released> before = new HashSet<>(ranges);
       ranges = coarsened(ranges);
+      next.setMergedUpTo(
+          ranges.stream()
+              .filter(range -> !before.contains(range))
+              .mapToLong(Released::freed)
+              .reduce(next.getMergedUpTo(), Math::max));
       record = with(next, ranges);
     }
     return record;

@@ -5,12 +5,9 @@ import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.Chunk;
-import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ReuseState;
 import io.curvefs.proto.UpdateReuse;
-import io.curvefs.proto.Volume;
 import io.curvefs.proto.VolumeHistory;
-import io.curvefs.space.ReuseSlot;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.stream.Stream;
@@ -44,35 +41,6 @@ public final class ReuseRows {
   public static long appliedIndex(RowView rows) {
     byte[] stored = rows.get(RowKeys.appliedIndex());
     return stored == null ? 0 : ByteBuffer.wrap(stored).getLong();
-  }
-
-  /**
-   * Records that a group's rows have gone back, while the volumes have not. Must precede any
-   * further log entry.
-   */
-  public static void markRestored(RowView coordinator, int group, WriteSet rows) {
-    coordinator.forEachRow(
-        RowKeys.fileSystems(),
-        row -> {
-          FileSystem fileSystem = row.parse(FileSystem.parser());
-          if (fileSystem.hasVolumeStorage()
-              && NamespaceRows.isFileSystemHere(rows, fileSystem.getId())
-              && ReuseSlot.of(fileSystem.getPartitionGroupsList(), group).isPresent()) {
-            markRestored(fileSystem, rows);
-          }
-        });
-  }
-
-  private static void markRestored(FileSystem fileSystem, WriteSet rows) {
-    ReuseState before = state(rows, fileSystem.getId());
-    ReuseState.Builder after = ReuseState.newBuilder();
-    for (Volume volume : fileSystem.getVolumeStorage().getVolumesList()) {
-      VolumeHistory.Builder history = history(before, volume.getNumber()).toBuilder().clearFork();
-      // The log entries since a restore that the volume has not heard of are no shared history.
-      after.addVolumes(
-          history.getRestoredAt() == 0 ? history.setRestoredAt(appliedIndex(rows)) : history);
-    }
-    rows.put(RowKeys.reuseState(fileSystem.getId()), after);
   }
 
   static void update(WriteSet rows, UpdateReuse update) {

@@ -73,13 +73,50 @@ class ReuseRecordsTest {
   @Test
   void a_fork_limits_the_earlier_histories_and_leaves_the_new_one_clean() {
     release(5, 250, 0);
-    record = ReuseRecords.forked(record, 100, BYTES_MAX);
+    record =
+        ReuseRecords.forked(record, VolumeHistory.newBuilder().setFork(100).build(), BYTES_MAX);
 
     assertThat(forkOf(0, 50)).isEqualTo(50);
     assertThat(forkOf(0, 200)).isEqualTo(100);
     assertThat(forkOf(1, 200)).isEqualTo(200);
     assertThat(isLost(5, 100)).isTrue();
     assertThat(isLost(5, 150)).isFalse();
+  }
+
+  @Test
+  void a_group_shares_nothing_with_a_restored_cluster_that_lacked_it() {
+    record = ReuseRecords.unknownBefore(100, 1);
+    record =
+        ReuseRecords.forked(record, VolumeHistory.newBuilder().setGroups(3).build(), BYTES_MAX);
+
+    assertThat(hasRunWithout(3, 1)).isTrue();
+    assertThat(hasRunWithout(2, 0)).as("the cluster had it").isFalse();
+    assertThat(hasRunWithout(3, 2)).as("it was added after that restore").isFalse();
+  }
+
+  private boolean hasRunWithout(int slot, int firstHistory) {
+    return ReuseRecords.hasRunWithout(
+        new ReuseSlot(slot),
+        VolumeHistory.newBuilder().setRestoredAt(50).setFirstHistory(firstHistory).build(),
+        record.getForkGroupsList());
+  }
+
+  @Test
+  void a_rebuild_counts_the_exact_ranges_since_its_last_new_block() {
+    release(1 << 20, 90, 0);
+    VolumeHistory.Builder restored = VolumeHistory.newBuilder().setRestoredAt(5000);
+    assertThat(ReuseRecords.lostBy(record, restored.build()).isEmpty()).isTrue();
+    assertThat(ReuseRecords.lostBy(record, restored.setLastAddedAt(90).build()).isEmpty()).isTrue();
+    assertThat(ReuseRecords.lostBy(record, restored.setLastAddedAt(89).build()).isEmpty())
+        .isFalse();
+
+    for (int i = 0; i < 1000; i++) {
+      release(2 * i, 101 + i, 0);
+    }
+    assertThat(ReuseRecords.lostBy(record, restored.build()).spans())
+        .as("no gap between merged ranges")
+        .isNotEmpty()
+        .allMatch(span -> span.to() - span.from() == 1);
   }
 
   @Test

@@ -12,8 +12,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Formats devices as volumes and verifies their identity. The first MiB of a volume holds only two
- * copies of its header, at offsets 0 and 512 KiB.
+ * Formats devices as volumes and verifies their identity. The first MiB of a volume holds two
+ * copies of its header, at offsets 0 and 512 KiB, each followed by the reuse records.
  */
 public final class VolumeHeaderOperations {
   /** Number of bytes at the start of a volume that hold no file data. */

@@ -65,7 +65,7 @@ public record ReuseExchange(
       for (int number : reply.getToReadList()) {
         Volume volume = volumes.get(numbers.indexOf(number));
         request.addRead(
-            devices.use(number, device -> new ReuseRecordCopies(device, volume, slot).read()));
+            devices.use(number, device -> read(device, volume, slot, reply.getSettling())));
       }
       for (StoredReuseRecord next : reply.getToWriteList()) {
         Volume volume = volumes.get(numbers.indexOf(next.getVolume()));
@@ -85,6 +85,16 @@ public record ReuseExchange(
         return !leader.sync(request.clearVolumes().build()).getSettling() && !reply.getSettling();
       }
     }
+  }
+
+  private static StoredReuseRecord read(
+      BlockDevice device, Volume volume, ReuseSlot slot, boolean isRestored) throws IOException {
+    StoredReuseRecord.Builder own = new ReuseRecordCopies(device, volume, slot).read().toBuilder();
+    if (isRestored && !slot.equals(ReuseSlot.FIRST)) {
+      StoredReuseRecord first = new ReuseRecordCopies(device, volume, ReuseSlot.FIRST).read();
+      own.addAllFirstForkGroups(first.getRecord().getForkGroupsList());
+    }
+    return own.build();
   }
 
   /**

@@ -1,0 +1,105 @@
+package io.curvefs.metaserver.state;
+
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.RowView.Row;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.Chunk;
+import io.curvefs.proto.Cluster;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ReuseState;
+import io.curvefs.proto.Volume;
+import io.curvefs.proto.VolumeHistory;
+import io.curvefs.slice.FormatVersion;
+import io.curvefs.space.ReuseSlot;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
+
+/**
+ * Records in a stopped cluster that its rows have gone back, while the volumes have not.
+ *
+ * @param groups the rows of all Raft groups
+ * @param mayHaveRun whether the rows may have had log entries since they went back, as after a
+ *     start from an old disk
+ */
+public record RestoredVolumeMarker(Map<Integer, ? extends RowView> groups, boolean mayHaveRun) {
+  private static final int ROWS_PER_WRITE = 1000;
+
+  /** Marks one group. Must precede any further log entry. */
+  public void mark(int group, Consumer<WriteSet> write) {
+    RowView coordinator = groups.get(RaftGroupId.COORDINATOR.value());
+    if (coordinator == null) {
+      return;
+    }
+    RowView rows = Objects.requireNonNull(groups.get(group));
+    Cluster cluster = coordinator.get(RowKeys.cluster(), Cluster.parser());
+    coordinator.forEachRow(
+        RowKeys.fileSystems(),
+        row -> {
+          FileSystem fileSystem = row.parse(FileSystem.parser());
+          if (!fileSystem.hasVolumeStorage()
+              || !NamespaceRows.isFileSystemHere(rows, fileSystem.getId())) {
+            return;
+          }
+          if (ReuseSlot.of(fileSystem.getPartitionGroupsList(), group).isPresent()) {
+            write.accept(restoredState(fileSystem, rows));
+          } else if (cluster != null && cluster.getFormatVersion() > FormatVersion.PREVIOUS) {
+            markAllLost(fileSystem.getId(), rows, write);
+          }
+        });
+  }
+
+  private WriteSet restoredState(FileSystem fileSystem, RowView rows) {
+    int id = fileSystem.getId();
+    ReuseState before = ReuseRows.state(rows, id);
+    RowView firstGroup = groups.get(fileSystem.getPartitionGroups(0));
+    ReuseState first = firstGroup == null ? null : ReuseRows.state(firstGroup, id);
+    ReuseState.Builder after = ReuseState.newBuilder();
+    for (Volume volume : fileSystem.getVolumeStorage().getVolumesList()) {
+      VolumeHistory.Builder history =
+          ReuseRows.history(before, volume.getNumber()).toBuilder()
+              .clearFork()
+              .setGroups((int) fileSystem.getPartitionGroupsList().stream().distinct().count())
+              .setFirstHistory(ReuseRows.history(first, volume.getNumber()).getHistory());
+      // The log entries since a restore that the volume has not heard of are no shared history.
+      after.addVolumes(
+          history.getRestoredAt() == 0
+              ? history.setRestoredAt(ReuseRows.appliedIndex(rows))
+              : history);
+    }
+    if (mayHaveRun) {
+      long last = lastAddedAt(id, rows);
+      after.getVolumesBuilderList().forEach(history -> history.setLastAddedAt(last));
+    }
+    WriteSet changes = new WriteSet(rows);
+    changes.put(RowKeys.reuseState(id), after);
+    return changes;
+  }
+
+  private static long lastAddedAt(int fileSystem, RowView rows) {
+    AtomicLong last = new AtomicLong();
+    rows.forEachRow(
+        RowKeys.chunks(fileSystem),
+        row -> last.accumulateAndGet(row.parse(Chunk.parser()).getAddedAt(), Math::max));
+    return last.get();
+  }
+
+  /** Without a reuse record, nothing shows that a file still has its blocks. */
+  private static void markAllLost(int fileSystem, RowView rows, Consumer<WriteSet> write) {
+    byte[] after = null;
+    List<Row> some;
+    do {
+      some = rows.scan(RowKeys.chunks(fileSystem), after, ROWS_PER_WRITE);
+      WriteSet changes = new WriteSet(rows);
+      for (Row row : some) {
+        after = row.key();
+        changes.put(row.key(), row.parse(Chunk.parser()).toBuilder().setLost(true));
+      }
+      write.accept(changes);
+    } while (some.size() == ROWS_PER_WRITE);
+  }
+}
