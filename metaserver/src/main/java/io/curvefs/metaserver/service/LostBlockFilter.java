@@ -2,8 +2,6 @@ package io.curvefs.metaserver.service;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.metaserver.group.LeaderState;
-import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.group.ReuseRecordDispatcher;
 import io.curvefs.metaserver.state.BlockRangeProtoConverter;
 import io.curvefs.proto.FileChunks;
@@ -23,12 +21,6 @@ import org.jspecify.annotations.Nullable;
  * @param uncompared the volumes that are not yet compared; must be read before the chunks
  */
 record LostBlockFilter(ReuseRecordDispatcher records, List<Integer> uncompared) {
-  static LostBlockFilter before(MetadataRaftGroup group, LeaderState leadership, int fileSystem) {
-    ReuseRecordDispatcher records = leadership.reuse(fileSystem);
-    return new LostBlockFilter(
-        records, group.recordsReuse() ? records.uncompared(group.rows(), fileSystem) : List.of());
-  }
-
   static boolean concerns(ReadRequest request) {
     return request.hasGetChunks()
         || request.hasGetFiles()

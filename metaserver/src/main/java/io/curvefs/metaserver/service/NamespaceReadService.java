@@ -99,8 +99,12 @@ record NamespaceReadService(
     if (!LostBlockFilter.concerns(request)) {
       return handle(group, leadership, request, deadline);
     }
-    LostBlockFilter filter =
-        LostBlockFilter.before(group, leadership, request.getTarget().getFileSystem());
+    LostBlockFilter filter;
+    try {
+      filter = space.lostBlocks(group, leadership, request.getTarget().getFileSystem());
+    } catch (ErrorCodeException e) {
+      return RpcErrors.failed(e);
+    }
     return handle(group, leadership, request, deadline)
         .thenCompose(reply -> filter.apply(request, reply));
   }

@@ -78,6 +78,11 @@ final class SpaceQueryService {
       MetadataRaftGroup group, LeaderState leadership, ReadRequest request) {
     int fileSystem = request.getTarget().getFileSystem();
     if (request.hasCheckSpace()) {
+      try {
+        var unused = lostBlocks(group, leadership, fileSystem);
+      } catch (ErrorCodeException e) {
+        return RpcErrors.failed(e);
+      }
       return check(
           group, new SpaceCheckId(group.id(), fileSystem, request.getCheckSpace().getNumber()));
     }
@@ -114,6 +119,22 @@ final class SpaceQueryService {
               }
             },
             readers);
+  }
+
+  /**
+   * Returns the filter for the chunks that are read next.
+   *
+   * @throws ErrorCodeException BUSY until a restored server has had its first heartbeat. Its new
+   *     directory has the previous format version until then, which would turn the filter off
+   */
+  LostBlockFilter lostBlocks(MetadataRaftGroup group, LeaderState leadership, int fileSystem)
+      throws ErrorCodeException {
+    ReuseRecordDispatcher records = leadership.reuse(fileSystem);
+    List<Integer> uncompared = records.uncompared(group.rows(), fileSystem);
+    if (!uncompared.isEmpty()) {
+      var unused = placement.fileSystem(fileSystem);
+    }
+    return new LostBlockFilter(records, group.recordsReuse() ? uncompared : List.of());
   }
 
   private CompletableFuture<ReadReply> syncReuse(
