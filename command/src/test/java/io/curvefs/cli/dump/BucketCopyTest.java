@@ -76,10 +76,20 @@ class BucketCopyTest extends InspectionFixture {
       bucket.putAndWait(block, List.of(ByteBuffer.wrap(random(1, 100))));
     }
     succeeds(command("fs", "backup", fileSystem));
+    while (!tryCopyObjects()) {
+      // The next listing has the heartbeat that has replaced the missing one.
+    }
+  }
+
+  private static boolean tryCopyObjects() {
     for (String key : home.bucket(BUCKET).keys()) {
-      MemoryObject object = home.bucket(BUCKET).get(key).orElseThrow();
+      MemoryObject object = home.bucket(BUCKET).get(key).orElse(null);
+      if (object == null) {
+        return false;
+      }
       far.bucket(BUCKET).put(key, object.bytes(), object.metadata());
     }
+    return true;
   }
 
   @Test
