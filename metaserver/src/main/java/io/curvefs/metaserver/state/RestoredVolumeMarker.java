@@ -16,7 +16,6 @@ import io.curvefs.space.ReuseSlot;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 
 /**
@@ -81,11 +80,11 @@ public record RestoredVolumeMarker(Map<Integer, ? extends RowView> groups, boole
   }
 
   private static long lastAddedAt(int fileSystem, RowView rows) {
-    AtomicLong last = new AtomicLong();
+    long[] last = {0};
     rows.forEachRow(
         RowKeys.chunks(fileSystem),
-        row -> last.accumulateAndGet(row.parse(Chunk.parser()).getAddedAt(), Math::max));
-    return last.get();
+        row -> last[0] = Math.max(last[0], row.parse(Chunk.parser()).getAddedAt()));
+    return last[0];
   }
 
   /** Without a reuse record, nothing shows that a file still has its blocks. */
