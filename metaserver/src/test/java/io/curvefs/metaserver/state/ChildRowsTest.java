@@ -118,6 +118,7 @@ class ChildRowsTest {
     return List.of(
         RowKeys.lastSharing(1),
         RowKeys.smallWritesFence(1),
+        RowKeys.fencedSlices(1, 5),
         RowKeys.uploadQueueStart(1),
         RowKeys.pendingWritesEnabled(1),
         RowKeys.session(7),
