@@ -169,7 +169,7 @@ final class SupervisedCluster implements AutoCloseable {
             isFounder ? List.of() : List.copyOf(founders.values()),
             "",
             1,
-            8 << 20,
+            256 << 20, // memtables would fill shards of a small cache, and evict blocks at random
             32 << 20,
             new RaftSettings(ELECTION_MILLIS, 3600, 0, 5_000),
             ClusterKeyConfig.OPEN,
