@@ -180,6 +180,7 @@ class BenchmarkSuitesTest {
         "restarts",
         "saves --files 2",
         "shared-cache",
+        "shared-checkpoint",
         "small-files --metaservers=3",
         "snapshots",
         "split",
