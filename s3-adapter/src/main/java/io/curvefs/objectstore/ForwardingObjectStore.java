@@ -4,6 +4,7 @@ import io.curvefs.objectstore.PrefixListing.Position;
 import java.nio.ByteBuffer;
 import java.util.Collection;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -53,6 +54,11 @@ public abstract class ForwardingObjectStore implements ObjectStore {
   @Override
   public boolean keepsOldVersions(String prefix) {
     return store.keepsOldVersions(prefix);
+  }
+
+  @Override
+  public Optional<String> findHarmfulRule(String prefix) throws ObjectStoreException {
+    return store.findHarmfulRule(prefix);
   }
 
   @Override

@@ -155,6 +155,16 @@ public interface ObjectStore extends AutoCloseable {
     return false;
   }
 
+  /**
+   * Describes a lifecycle rule that expires or archives current objects below a prefix. Blocks the
+   * calling thread, but does not retry.
+   *
+   * @throws ObjectStoreException if the rules cannot be read, which the keys need not allow
+   */
+  default Optional<String> findHarmfulRule(String prefix) throws ObjectStoreException {
+    return Optional.empty();
+  }
+
   /** Returns this store's request counters. */
   ObjectStoreMetrics metrics();
 

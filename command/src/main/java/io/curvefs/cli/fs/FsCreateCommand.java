@@ -154,7 +154,7 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
     ObjectOwnershipClient.warnAboutIgnoredSettings(client, request.build());
     FileSystem created = client.route(name, CommandTimeouts.LONG).getFileSystem();
     BucketRequestOptions.warnAboutBatchDeletion(name, created.getObjectStore());
-    StorageCostWarnings.print(client, created);
+    BucketWarnings.print(client, created);
     BucketBackupClient.warnAboutEarlierBackups(client, name, request.getObjectStore());
   }
 

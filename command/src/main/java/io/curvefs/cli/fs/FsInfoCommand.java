@@ -32,7 +32,7 @@ final class FsInfoCommand extends FileSystemArgumentCommand {
     FileSystemStatus status;
     try (AdminClient client = connect()) {
       status = client.fileSystems(name, CommandTimeouts.SHORT_TIMEOUT).get(0);
-      StorageCostWarnings.print(client, status.getFileSystem());
+      BucketWarnings.print(client, status.getFileSystem());
     }
     JsonObject described = FileSystemStatusReport.describe(status);
     addUsage(described, status.getFileSystem());

@@ -159,7 +159,7 @@ final class FsSetCommand extends FileSystemArgumentCommand {
           CommandTimeouts.LONG);
       FileSystem moved = client.route(name, CommandTimeouts.LONG).getFileSystem();
       BucketRequestOptions.warnAboutBatchDeletion(name, moved.getObjectStore());
-      StorageCostWarnings.print(client, moved);
+      BucketWarnings.print(client, moved);
       boolean isConfirmed = new SettingsWait(client).forServersAndMounts(name);
       if (headers != null) {
         System.out.println("'" + name + "' has new bucket options; existing objects are unchanged");

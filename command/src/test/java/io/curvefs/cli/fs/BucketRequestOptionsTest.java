@@ -12,6 +12,8 @@ import io.curvefs.objectstore.testing.LoggedS3Request;
 import io.curvefs.objectstore.testing.MemoryS3Server;
 import io.curvefs.objectstore.testing.S3ClientChoice;
 import io.curvefs.objectstore.testing.S3ErrorResponse;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.FileSystem;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
@@ -242,5 +244,26 @@ class BucketRequestOptionsTest extends InspectionFixture {
     assertThat(curvefs("fs", "info", "cold").err()).contains("90 days");
     assertSucceeded(curvefs("fs", "set", "cold", "--storage-class", ""));
     assertThat(curvefs("fs", "info", "cold").err()).isEmpty();
+  }
+
+  @Test
+  void kms_without_a_key_causes_a_warning() {
+    assertThat(createStrict("keyless", "--sse=kms").err()).contains("aws/s3", "--sse-kms-key-id");
+    assertThat(curvefs("fs", "set", "keyless", "--sse-kms-key-id=alias/train").err()).isEmpty();
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "https://s3.wasabisys.com, 1",
+    "https://s3.eu-central-1.wasabisys.com/, 1",
+    "https://s3.wasabisys.com.example.com, 0"
+  })
+  void an_endpoint_of_wasabi_causes_a_warning(String endpoint, int warnings) {
+    FileSystem.Builder fileSystem = FileSystem.newBuilder();
+    fileSystem.getObjectStoreBuilder().setEndpoint(endpoint);
+
+    assertThat(BucketWarnings.of(fileSystem.build(), CoordinateReply.getDefaultInstance()))
+        .hasSize(warnings)
+        .allMatch(warning -> warning.contains("90 days"));
   }
 }

@@ -150,6 +150,23 @@ final class BucketClientCache
   }
 
   @Override
+  public void requireNoHarmfulRule(FileSystem fileSystem) throws IOException {
+    Optional<String> rule;
+    try (ObjectStore store = open(fileSystem.getObjectStore())) {
+      rule = store.findHarmfulRule(ObjectKeys.prefix(fileSystem.getUuid()));
+    } catch (ObjectStoreException e) {
+      log.info("the lifecycle rules are not checked: {}", e.getMessage());
+      return;
+    }
+    if (rule.isPresent()) {
+      throw new IOException(
+          ("in bucket '%s', %s, which would destroy the file system: remove the rule, or limit it to"
+                  + " another prefix; see 'Lifecycle rules' in docs/operating/s3.md")
+              .formatted(fileSystem.getObjectStore().getBucket(), rule.get()));
+    }
+  }
+
+  @Override
   public void unclaim(FileSystem fileSystem) throws IOException {
     try (ObjectStore store = open(fileSystem.getObjectStore())) {
       store.delete(List.of(ObjectKeys.marker(fileSystem.getUuid())));

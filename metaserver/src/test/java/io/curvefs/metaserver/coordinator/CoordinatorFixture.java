@@ -47,6 +47,7 @@ import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Optional;
 import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -61,6 +62,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.io.TempDir;
@@ -99,6 +101,9 @@ public abstract class CoordinatorFixture {
 
   public final AtomicInteger claims = new AtomicInteger();
 
+  /** The description of a lifecycle rule that all buckets have. */
+  public volatile @Nullable String harmfulRule;
+
   /** What happens when rows are dropped. */
   public volatile Runnable whenDropped = () -> {};
 
@@ -114,6 +119,9 @@ public abstract class CoordinatorFixture {
           objects.add(fileSystem.getName());
           return fileSystem.getObjectStore();
         }
+
+        @Override
+        public void requireNoHarmfulRule(FileSystem fileSystem) {}
 
         @Override
         public ObjectStoreConfig verifyNewLocation(FileSystem fileSystem, ObjectStoreConfig next)
@@ -261,6 +269,11 @@ public abstract class CoordinatorFixture {
               @Override
               public boolean keepsOldVersions(FileSystem fileSystem) {
                 return false;
+              }
+
+              @Override
+              public Optional<String> findHarmfulRule(FileSystem fileSystem) {
+                return Optional.ofNullable(harmfulRule);
               }
 
               @Override

@@ -15,6 +15,7 @@ import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
@@ -282,9 +283,18 @@ public final class S3ObjectStore implements ObjectStore {
   @Override
   public boolean keepsOldVersions(String prefix) {
     try {
-      return OldVersionCheck.neverExpire(clients.current().objects(), prefix);
+      return LifecycleCheck.keepsOldVersions(clients.current().objects(), prefix);
     } catch (IOException | RuntimeException e) { // for example, the keys may not read the settings
       return false;
+    }
+  }
+
+  @Override
+  public Optional<String> findHarmfulRule(String prefix) throws ObjectStoreException {
+    try {
+      return LifecycleCheck.findHarmfulRule(clients.current().objects(), prefix);
+    } catch (IOException | RuntimeException e) {
+      throw new S3FailureClassifier(clients, limits).classify("reading the lifecycle rules", e);
     }
   }
 

@@ -41,6 +41,10 @@ public final class StatusFindings {
     problems = new ArrayList<>(health.problems());
     notes = new ArrayList<>(health.notes());
     checkStores(overview.knownMounts());
+    overview
+        .cluster()
+        .fileSystems()
+        .forEach(one -> LifecycleRuleProblem.of(one).ifPresent(problems::add));
     overview.details().forEach(this::checkJournals);
     checkMounts(overview.knownMounts().silent());
     checkClocks(overview.knownMounts());

@@ -72,6 +72,9 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
 
     /** Whether the bucket is known to keep the old versions of deleted blocks for ever. */
     boolean keepsOldVersions(FileSystem fileSystem);
+
+    /** Describes a lifecycle rule that expires or archives the file system's current objects. */
+    Optional<String> findHarmfulRule(FileSystem fileSystem) throws IOException;
   }
 
   /** No backup was written, because the bucket has a later history. */
@@ -104,7 +107,7 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
     @Nullable Attempt requested;
     @Nullable Attempt running;
     @Nullable Attempt finished;
-    @Nullable CompletableFuture<Boolean> versionCheck;
+    final LifecycleRuleWatch rules = new LifecycleRuleWatch(runner, workers, nanoTime);
     int failures;
     long retryAtNanos;
     String error = "";
@@ -170,6 +173,7 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
         if (BucketBackupChanges.isEligible(fileSystem)) {
           eligible.add(fileSystem.getId());
           startIfDue(fileSystem);
+          attemptsOf(fileSystem).rules.checkIfDue(fileSystem, coordinator.now().getSeconds());
           statuses.put(fileSystem.getName(), status(fileSystem).orElseThrow());
         }
       }
@@ -320,17 +324,11 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
         workers);
   }
 
-  /** Checks whether old versions expire. Concurrent requests share one check. Does not block. */
+  /** Checks whether old versions expire, and whether current objects do. Does not block. */
   public synchronized CompletableFuture<CoordinateReply> checkOldVersions(FileSystem fileSystem)
       throws ErrorCodeException {
     BucketBackupChanges.requireEligible(fileSystem);
-    Attempts attempts = attemptsOf(fileSystem);
-    if (attempts.versionCheck == null || attempts.versionCheck.isDone()) {
-      attempts.versionCheck =
-          CompletableFuture.supplyAsync(() -> runner.keepsOldVersions(fileSystem), workers);
-    }
-    return attempts.versionCheck.thenApply(
-        keeps -> CoordinateReply.newBuilder().setKeepsOldVersions(keeps).build());
+    return attemptsOf(fileSystem).rules.check(fileSystem);
   }
 
   /** Returns the status of a file system that owns objects. */
@@ -344,6 +342,7 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
             .setIntervalSeconds(BucketBackupSchedule.intervalSeconds(fileSystem))
             .setFailures(attempts.failures)
             .setError(attempts.error)
+            .setHarmfulLifecycleRule(attempts.rules.harmfulRule())
             .setLaterBackup(attempts.hasLaterHistory(fileSystem) ? attempts.laterBackup : "");
     long newestMillis = fileSystem.getHolds().getLastBackupMillis();
     if (newestMillis != 0) {

@@ -128,6 +128,11 @@ public final class BucketBackupRunner implements BucketBackupJob.Runner {
     }
   }
 
+  @Override
+  public Optional<String> findHarmfulRule(FileSystem fileSystem) throws IOException {
+    return stores.of(fileSystem).findHarmfulRule(ObjectKeys.prefix(fileSystem.getUuid()));
+  }
+
   private Instant now() {
     return Instant.ofEpochMilli(coordinator.scheduler().millis());
   }

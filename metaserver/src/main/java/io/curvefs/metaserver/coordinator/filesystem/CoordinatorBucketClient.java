@@ -17,6 +17,9 @@ public interface CoordinatorBucketClient {
    */
   ObjectStoreConfig claim(FileSystem fileSystem) throws IOException;
 
+  /** Fails if a lifecycle rule is known to expire or archive the file system's current objects. */
+  void requireNoHarmfulRule(FileSystem fileSystem) throws IOException;
+
   /** Deletes the marker that {@link #claim} has written for a file system that is not created. */
   void unclaim(FileSystem fileSystem) throws IOException;
 

@@ -121,6 +121,7 @@ public final class FileSystemRequestHandler {
             .setObjectStore(ObjectStoreUpdate.checked(buckets::claim, wanted))
             .build();
     try {
+      requireNoHarmfulRule(claimed);
       ReadOnlyKeyChanges.verify(buckets::verifyReadable, claimed, claimed.getReadOnlyKeys());
       keys.requireSafe(tables, claimed);
       return claimed;
@@ -131,6 +132,14 @@ public final class FileSystemRequestHandler {
         e.addSuppressed(second);
       }
       throw e;
+    }
+  }
+
+  private void requireNoHarmfulRule(FileSystem fileSystem) throws ErrorCodeException {
+    try {
+      buckets.requireNoHarmfulRule(fileSystem);
+    } catch (IOException e) {
+      throw new ErrorCodeException(ErrorCode.BAD_OBJECT_STORE, String.valueOf(e.getMessage()));
     }
   }
 

@@ -124,4 +124,20 @@ class BucketBackupJobTest extends CoordinatorFixture {
     assertThatThrownBy(() -> setInterval("a", 60)).hasMessageContaining("has no bucket");
     assertThatThrownBy(() -> poll(0)).hasMessageContaining("has no bucket");
   }
+
+  @Test
+  void a_lifecycle_rule_that_appears_later_is_found_without_a_backup() throws Exception {
+    create("a");
+    FileSystem fileSystem = routing("a").getFileSystem();
+    harmfulRule = "a lifecycle rule expires current objects";
+    assertThat(runningAfterTick()).isZero();
+
+    backupNanos.addAndGet(LifecycleRuleWatch.INTERVAL.toNanos());
+    assertThat(runningAfterTick()).isOne();
+    startedBackups.remove().run();
+
+    assertThat(backups.status(fileSystem).orElseThrow().getHarmfulLifecycleRule())
+        .isEqualTo(harmfulRule);
+    assertThat(runningAfterTick()).isZero();
+  }
 }

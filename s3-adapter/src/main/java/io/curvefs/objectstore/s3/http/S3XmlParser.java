@@ -1,10 +1,17 @@
 package io.curvefs.objectstore.s3.http;
 
 import java.io.ByteArrayInputStream;
+import java.io.IOException;
 import java.util.function.BiConsumer;
+import javax.xml.parsers.DocumentBuilder;
+import javax.xml.parsers.DocumentBuilderFactory;
+import javax.xml.parsers.ParserConfigurationException;
 import javax.xml.stream.XMLInputFactory;
 import javax.xml.stream.XMLStreamException;
 import javax.xml.stream.XMLStreamReader;
+import org.w3c.dom.Element;
+import org.xml.sax.SAXException;
+import org.xml.sax.helpers.DefaultHandler;
 
 /** Parses the XML of S3 responses, whose elements contain either text or child elements. */
 public final class S3XmlParser {
@@ -37,6 +44,19 @@ public final class S3XmlParser {
       } else if (reader.isStartElement()) {
         text.setLength(0);
       }
+    }
+  }
+
+  /** Returns the root of a small document. */
+  public static Element parse(byte[] document) throws IOException {
+    try {
+      DocumentBuilderFactory factory = DocumentBuilderFactory.newDefaultInstance();
+      factory.setFeature("http://apache.org/xml/features/disallow-doctype-decl", true);
+      DocumentBuilder builder = factory.newDocumentBuilder();
+      builder.setErrorHandler(new DefaultHandler()); // the default one prints each error
+      return builder.parse(new ByteArrayInputStream(document)).getDocumentElement();
+    } catch (ParserConfigurationException | SAXException e) {
+      throw new IOException("the response is malformed XML: " + e.getMessage(), e);
     }
   }
 }
