@@ -75,10 +75,31 @@ public record BucketOwnership(ObjectStore store, String fsUuid, String cluster) 
 
   public Status status() throws ObjectStoreException {
     Map<String, Instant> objects = list();
-    if (objects.containsKey(cluster + REVOKED)) {
+    if (isRevoked(objects.containsKey(cluster + REVOKED))) {
       return Status.REVOKED;
     }
     return objects.isEmpty() ? Status.UNTRACKED : Status.OWNER;
+  }
+
+  /**
+   * Reads the revocation by its key, because a listing may lag in both directions. The listing
+   * decides only if the object cannot be read.
+   */
+  private boolean isRevoked(boolean isListed) throws ObjectStoreException {
+    String key = prefix() + cluster + REVOKED;
+    List<ByteBuffer> content = List.of(ByteBuffer.allocate(1));
+    if (!isListed) {
+      return store.tryGet(key, 1, 0, 1, content);
+    }
+    try {
+      store.get(key, 1, 0, 1, content);
+      return true;
+    } catch (ObjectStoreException e) {
+      if (!UNREADABLE.contains(e.kind())) {
+        throw e;
+      }
+      return e.kind() != ObjectStoreException.Kind.NOT_FOUND;
+    }
   }
 
   public void requireNotRevoked() throws ObjectStoreException {

@@ -1,7 +1,9 @@
 package io.curvefs.objectstore;
 
 import io.curvefs.objectstore.ObjectStoreException.Kind;
+import io.curvefs.runtime.time.Scheduler;
 import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
@@ -13,6 +15,11 @@ import java.util.random.RandomGenerator;
 public final class BucketProbe {
 
   private static final int PROBE_BYTES = 4096;
+
+  /** A store may list a new object only after a while. The pauses add up to about 5 s. */
+  private static final int LISTINGS_MAX = 8;
+
+  private static final Duration FIRST_PAUSE = Duration.ofMillis(40);
 
   private BucketProbe() {}
 
@@ -45,15 +52,27 @@ public final class BucketProbe {
       throws ObjectStoreException {
     requireSame(store, key, content, 0, PROBE_BYTES);
     requireSame(store, key, content, 100, 1000);
-    requireListed(key, store.find(key).isPresent());
+    requireListed(key, findNew(store, key, Scheduler.SYSTEM).isPresent());
+  }
+
+  /** Like {@link ObjectStore#find}, but waits for a listing that lags. */
+  public static Optional<ObjectListPage.ListedObject> findNew(
+      ObjectStore store, String key, Scheduler scheduler) throws ObjectStoreException {
+    Optional<ObjectListPage.ListedObject> found = store.find(key);
+    for (int pauses = 0; found.isEmpty() && pauses < LISTINGS_MAX - 1; pauses++) {
+      scheduler.pause(FIRST_PAUSE.multipliedBy(1L << pauses));
+      found = store.find(key);
+    }
+    return found;
   }
 
   /** Reads the store's clock by writing, listing and deleting an object under the prefix. */
-  public static Instant storeTime(ObjectStore store, String prefix, RandomGenerator random)
+  public static Instant storeTime(ObjectStore store, String prefix, Scheduler scheduler)
       throws ObjectStoreException {
+    RandomGenerator random = scheduler.random();
     String key = prefix + "probe-" + new UUID(random.nextLong(), random.nextLong());
     store.putAndWait(key, List.of(ByteBuffer.allocate(1)));
-    Optional<ObjectListPage.ListedObject> listed = store.find(key);
+    Optional<ObjectListPage.ListedObject> listed = findNew(store, key, scheduler);
     store.delete(List.of(key));
     requireListed(key, listed.isPresent());
     return listed.orElseThrow().modified();
@@ -68,13 +87,15 @@ public final class BucketProbe {
     return showsWrites(second, first, prefix) && showsWrites(first, second, prefix);
   }
 
-  /** Returns whether the second store at once lists an object that is written to the first. */
+  /** Returns whether the second store at once has an object that is written to the first. */
   public static boolean showsWrites(ObjectStore first, ObjectStore second, String prefix)
       throws ObjectStoreException {
     String key = prefix + "probe-" + UUID.randomUUID();
     first.putAndWait(key, List.of(ByteBuffer.allocate(1)));
     try {
-      return second.find(key).isPresent();
+      // A listing may lag, but unlike the read, it fails if the keys or the bucket are wrong.
+      return second.find(key).isPresent()
+          || second.tryGet(key, 1, 0, 1, List.of(ByteBuffer.allocate(1)));
     } finally {
       first.delete(List.of(key));
     }

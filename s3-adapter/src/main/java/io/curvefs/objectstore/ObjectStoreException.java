@@ -8,6 +8,8 @@ import org.jspecify.annotations.Nullable;
  * fix, and never contains a secret.
  */
 public final class ObjectStoreException extends IOException {
+  /** Starts the ids of the failed request, with which a message may end. */
+  public static final String REQUEST_IDS = " [request id ";
 
   /** The cause of the failure. */
   public enum Kind {
@@ -61,5 +63,12 @@ public final class ObjectStoreException extends IOException {
 
   public Kind kind() {
     return kind;
+  }
+
+  /** Returns the message without request ids, so that equal failures have equal texts. */
+  public String reason() {
+    String message = String.valueOf(getMessage());
+    int ids = message.lastIndexOf(REQUEST_IDS);
+    return ids < 0 ? message : message.substring(0, ids);
   }
 }

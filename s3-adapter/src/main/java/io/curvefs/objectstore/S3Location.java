@@ -7,6 +7,7 @@ import java.net.URISyntaxException;
 import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -34,6 +35,9 @@ public record S3Location(
   private static final Pattern ADDRESS = Pattern.compile("[0-9.]+|\\[.*\\]");
   private static final Pattern AWS_REGIONAL =
       Pattern.compile("https://s3[.]([a-z0-9-]+)[.]amazonaws[.]com([.]cn)?");
+  private static final Pattern OCI_REGIONAL =
+      Pattern.compile(
+          "https://[^./]+[.]compat[.]objectstorage[.]([a-z0-9-]{2,32})[.](oraclecloud|oci[.]customer-oci)[.]com/?");
   private static final Pattern REGION = Pattern.compile("[A-Za-z0-9-]{2,32}");
 
   public S3Location {
@@ -103,10 +107,13 @@ public record S3Location(
     return new S3Location(bucket, service, other, credentials, virtualHost, options);
   }
 
-  /** Returns the region in a regional endpoint of AWS. */
+  /** Returns the region in a regional endpoint of AWS or OCI. */
   public static Optional<String> regionOf(String endpoint) {
-    Matcher url = AWS_REGIONAL.matcher(endpoint);
-    return url.matches() ? Optional.of(url.group(1)) : Optional.empty();
+    return Stream.of(AWS_REGIONAL, OCI_REGIONAL)
+        .map(form -> form.matcher(endpoint))
+        .filter(Matcher::matches)
+        .map(url -> url.group(1))
+        .findFirst();
   }
 
   public static boolean isRegion(String name) {

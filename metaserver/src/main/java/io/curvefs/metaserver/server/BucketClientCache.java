@@ -7,6 +7,7 @@ import io.curvefs.metaserver.gc.ObjectStoreProvider;
 import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.objectstore.BucketOwnership;
+import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.KeyProbe;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
@@ -18,6 +19,7 @@ import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.runtime.time.HostClock;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -37,7 +39,7 @@ final class BucketClientCache
 
   private final Map<ObjectStoreConfig, ObjectStore> stores = new ConcurrentHashMap<>();
   private final ObjectStoreFactory factory;
-  private final HostClock clock;
+  private final Scheduler clock;
   private final Supplier<String> clusterUuid;
 
   /** The {@link HostClock#nanoTime} before the last successful ownership check, by file system. */
@@ -213,7 +215,7 @@ final class BucketClientCache
     try {
       factory.requireListable(config, marker);
       try (ObjectStore store = open(config)) {
-        Optional<ObjectListPage.ListedObject> found = store.find(marker);
+        Optional<ObjectListPage.ListedObject> found = BucketProbe.findNew(store, marker, clock);
         if (found.isEmpty()) {
           throw new IOException("the marker object " + marker + " was not found");
         }

@@ -44,7 +44,7 @@ public final class AddressingStyleDetector {
 
   /**
    * Like {@link #probe}, but tries path-style addressing first and virtual-hosted addressing if the
-   * service rejects that.
+   * service rejects that, or if its name resolves only with a bucket, as a FIPS endpoint does.
    *
    * @return the location that works
    */
@@ -55,7 +55,7 @@ public final class AddressingStyleDetector {
       return inPath;
     } catch (ObjectStoreException e) {
       String obstacle = location.virtualHostProblem();
-      if (!S3FailureClassifier.isErrorResponse(e)
+      if (!(S3FailureClassifier.isErrorResponse(e) || S3FailureClassifier.isUnknownHost(e))
           || (!obstacle.isEmpty() && !S3FailureClassifier.requiresVirtualHost(e))) {
         throw e;
       }
@@ -78,8 +78,12 @@ public final class AddressingStyleDetector {
       return inHost;
     } catch (ObjectStoreException e) {
       // Report the second failure only if the service explicitly demanded virtual-hosted
-      // addressing; otherwise the first is more informative.
-      ObjectStoreException reported = S3FailureClassifier.requiresVirtualHost(inPath) ? e : inPath;
+      // addressing, or exists only under that name; otherwise the first is more informative.
+      boolean isInHost =
+          S3FailureClassifier.requiresVirtualHost(inPath)
+              || (S3FailureClassifier.isUnknownHost(inPath)
+                  && !S3FailureClassifier.isUnknownHost(e));
+      ObjectStoreException reported = isInHost ? e : inPath;
       reported.addSuppressed(reported == e ? inPath : e);
       throw reported;
     }

@@ -1,6 +1,7 @@
 package io.curvefs.objectstore.s3;
 
 import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectListPage.ListedObject;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.s3.http.ErrorResponseParser;
@@ -40,7 +41,7 @@ final class BatchDeletionDetector {
         store.putAndWait(key, List.of(ByteBuffer.allocate(1)));
       }
       String error = tryBatch(location, keys);
-      if (error.isEmpty() && !store.listAll(prefix).isEmpty()) {
+      if (error.isEmpty() && anyRemains(store, prefix)) {
         error = "the objects remained";
       }
       if (!error.isEmpty()) {
@@ -50,6 +51,17 @@ final class BatchDeletionDetector {
       }
       return requested.toBuilder().setBatchDeleteError(error).build();
     }
+  }
+
+  /** A listing may still show a deleted object. */
+  private static boolean anyRemains(S3ObjectStore store, String prefix)
+      throws ObjectStoreException {
+    for (ListedObject listed : store.listAll(prefix)) {
+      if (store.tryGet(listed.key(), 1, 0, 1, List.of(ByteBuffer.allocate(1)))) {
+        return true;
+      }
+    }
+    return false;
   }
 
   /**

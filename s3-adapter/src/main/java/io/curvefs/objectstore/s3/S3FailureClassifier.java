@@ -50,6 +50,9 @@ final class S3FailureClassifier {
   private static final Set<String> TRANSIENT_CODES =
       Set.of("InternalError", "SlowDown", "ServiceUnavailable");
 
+  private static final Set<Kind> SUPPORT_CASES =
+      Set.of(Kind.ACCESS_DENIED, Kind.OVERLOADED, Kind.REJECTED);
+
   private static final String CHECK_KEYS =
       "check --access-key/--secret-key or the AWS credential chain";
 
@@ -111,7 +114,7 @@ final class S3FailureClassifier {
           : denied(message, CHECK_KEYS, cause);
     }
     return response != null
-        ? fromErrorResponse(operation, response)
+        ? withRequestIds(fromErrorResponse(operation, response), response)
         : fromClientError(operation, cause);
   }
 
@@ -143,6 +146,10 @@ final class S3FailureClassifier {
   /** Whether the failure is an error response from the store rather than a client-side error. */
   static boolean isErrorResponse(ObjectStoreException failure) {
     return find(failure, AwsServiceException.class) != null;
+  }
+
+  static boolean isUnknownHost(ObjectStoreException failure) {
+    return find(failure, UnknownHostException.class) != null;
   }
 
   /** Whether this is how S3 reports a missing key to a caller that may not list the bucket. */
@@ -205,6 +212,21 @@ final class S3FailureClassifier {
     return damage != null && damage.complete();
   }
 
+  /** A store's support needs these ids, unless the response has only told an object's state. */
+  private static ObjectStoreException withRequestIds(
+      ObjectStoreException failure, AwsServiceException response) {
+    String id = response.requestId();
+    if (id == null || id.isBlank() || !SUPPORT_CASES.contains(failure.kind())) {
+      return failure;
+    }
+    String host = response.extendedRequestId();
+    String ids = oneLine(host == null || host.isBlank() ? id : id + ", host id " + host);
+    return new ObjectStoreException(
+        failure.kind(),
+        failure.getMessage() + ObjectStoreException.REQUEST_IDS + ids + "]",
+        response);
+  }
+
   private ObjectStoreException fromErrorResponse(String operation, AwsServiceException response) {
     String code = code(response);
     int status = response.statusCode();
@@ -264,6 +286,12 @@ final class S3FailureClassifier {
           ("%s failed: %s is full (%s): add capacity to the store, or remove files"
                   + HELD_SPACE_ADVICE)
               .formatted(operation, describeEndpoint(), quote(response)),
+          response);
+    }
+    if (code.equals("SignatureDoesNotMatch")) {
+      return denied(
+          quote(response),
+          CHECK_KEYS + "; some stores, such as OCI, also need the bucket's --region",
           response);
     }
     if (status == 401 || KEY_CODES.contains(code) || TOKEN_CODES.contains(code)) {
@@ -412,8 +440,11 @@ final class S3FailureClassifier {
     String message =
         response.awsErrorDetails() == null ? null : response.awsErrorDetails().errorMessage();
     boolean hasMessage = message != null && !message.isBlank() && !message.equals(status);
-    String line =
-        (hasMessage ? name + ": " + message : name).replaceAll("[\\s\\p{Cc}]+", " ").strip();
+    return oneLine(hasMessage ? name + ": " + message : name);
+  }
+
+  private static String oneLine(String text) {
+    String line = text.replaceAll("[\\s\\p{Cc}]+", " ").strip();
     if (line.length() > QUOTED_CHARS_MAX) {
       return line.substring(0, QUOTED_CHARS_MAX) + "...";
     }

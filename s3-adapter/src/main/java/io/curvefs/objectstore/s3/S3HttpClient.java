@@ -433,22 +433,27 @@ final class S3HttpClient {
         T result = handler.handle(response);
         reusable = connection.isReusableAfter(response);
         success = true;
+        connections.succeeded(wire);
         return result;
-      }
-      if (response.status() >= HttpStatus.SC_SERVER_ERROR) {
-        connections.failed(wire);
       }
       if (response.status() == HttpStatus.SC_FORBIDDEN) {
         correctClockSkew(response.header("date"));
       }
       AwsServiceException error = ErrorResponseParser.of(response);
-      reusable = connection.isReusableAfter(response);
+      // After a 5xx, the connection is closed, so that retries do not stick to a broken server.
+      // Stores throttle by prefix or account, which says nothing about an address.
+      if (response.status() < HttpStatus.SC_SERVER_ERROR) {
+        reusable = connection.isReusableAfter(response);
+        connections.succeeded(wire);
+      } else if (!S3FailureClassifier.isThrottling(error)) {
+        connections.failed(wire, error);
+      }
       throw error;
     } catch (IOException e) {
       IOException cause = wire.cause(e);
       if (!(cause instanceof SlowRequestAborter.AbortedException
           || cause instanceof ObjectStoreException)) {
-        connections.failed(wire);
+        connections.failed(wire, cause);
       }
       throw cause;
     } finally {

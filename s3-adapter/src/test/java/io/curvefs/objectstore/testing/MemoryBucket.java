@@ -36,6 +36,7 @@ public final class MemoryBucket {
   private boolean versioned;
   private String lifecycleRules = "";
   private long lastId;
+  private MemoryBucket listed = this;
 
   public MemoryBucket() {}
 
@@ -73,6 +74,16 @@ public final class MemoryBucket {
   /** Sets the XML of the rules that the bucket reports. It does not apply them. */
   public synchronized void setLifecycleRules(String rules) {
     lifecycleRules = rules;
+  }
+
+  /** Until the next call, the server's listings show the objects that exist now. */
+  public synchronized void freezeListings() {
+    listed = new MemoryBucket();
+    listed.versions.putAll(versions);
+  }
+
+  synchronized MemoryBucket listed() {
+    return listed;
   }
 
   synchronized String lifecycleRules() {

@@ -100,7 +100,8 @@ final class MemoryS3Exchange {
       send(200, "<LifecycleConfiguration>" + bucket.lifecycleRules() + "</LifecycleConfiguration>");
     } else if (has("list-type")
         || (has("versions") && !quirks.contains(Quirk.NO_VERSION_LISTING))) {
-      send(200, new MemoryBucketListing(bucket, request.query(), quirks, pageSize).toXml());
+      send(
+          200, new MemoryBucketListing(bucket.listed(), request.query(), quirks, pageSize).toXml());
     } else {
       throw new S3ErrorResponse(501, "NotImplemented");
     }
@@ -229,6 +230,7 @@ final class MemoryS3Exchange {
   }
 
   void fail(S3ErrorResponse error) throws IOException {
+    error.headers().forEach(http.getResponseHeaders()::set);
     String message = error.text().isEmpty() ? "" : element("Message", error.text());
     send(error.status(), "<Error>" + element("Code", error.code()) + message + "</Error>");
   }

@@ -1,10 +1,13 @@
 package io.curvefs.objectstore.testing;
 
+import java.util.Map;
+
 /** Thrown to make a {@link MemoryS3Server} answer a request with an error. */
 public final class S3ErrorResponse extends RuntimeException {
   private final int status;
   private final String code;
   private final String text;
+  private Map<String, String> headers = Map.of();
 
   /** Creates a response such as 503 and {@code SlowDown}. */
   public S3ErrorResponse(int status, String code) {
@@ -17,6 +20,16 @@ public final class S3ErrorResponse extends RuntimeException {
     this.text = text;
     this.status = status;
     this.code = code;
+  }
+
+  /** Adds the headers by which AWS identifies a request. */
+  public S3ErrorResponse withIds(String request, String host) {
+    headers = Map.of("x-amz-request-id", request, "x-amz-id-2", host);
+    return this;
+  }
+
+  Map<String, String> headers() {
+    return headers;
   }
 
   int status() {

@@ -160,8 +160,7 @@ public final class LeakedObjectSweep {
     // The store's clock determines the age of objects, and this host's may be ahead of it.
     Instant old =
         (options.delete
-                ? Collections.min(
-                    List.of(now, BucketProbe.storeTime(store, prefix, scheduler.random())))
+                ? Collections.min(List.of(now, BucketProbe.storeTime(store, prefix, scheduler)))
                 : now)
             .minus(options.age);
     try (ExternalSort<ObjectRecord> fenced = ObjectRecord.newSort(space)) {

@@ -38,7 +38,7 @@ record BucketInUseCheck(BucketOwnership ownership, List<ClusterHeartbeat> initia
     }
     Instant now =
         BucketProbe.storeTime(
-            ownership.store(), ObjectKeys.prefix(ownership.fsUuid()), client.scheduler().random());
+            ownership.store(), ObjectKeys.prefix(ownership.fsUuid()), client.scheduler());
     long age = Math.max(0, Duration.between(last.time(), now).toSeconds());
     long left = TIMEOUT.toSeconds() - age;
     if (left > 0) {

@@ -10,7 +10,6 @@ import io.curvefs.objectstore.s3.credentials.AwsSettings;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.slice.ImportSources;
 import java.io.IOException;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
@@ -110,7 +109,7 @@ public final class BucketResolver {
       try {
         return attempt.run(configuredUrl(), true);
       } catch (ObjectStoreException second) {
-        if (isQuickstart || Objects.equals(first.getMessage(), second.getMessage())) {
+        if (isQuickstart || first.reason().equals(second.reason())) {
           throw second;
         }
         throw new IOException(

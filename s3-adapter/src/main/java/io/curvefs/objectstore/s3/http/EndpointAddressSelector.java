@@ -9,6 +9,7 @@ import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.LongSupplier;
 
 /**
@@ -21,7 +22,13 @@ final class EndpointAddressSelector {
 
   static final Duration AFTER_REQUEST_FAILURE = Duration.ofSeconds(10);
 
+  /** A sound server fails a request now and then, so fewer errors in a row say nothing about it. */
+  static final int ERRORS_IN_A_ROW = 3;
+
   private final LongSupplier nanoClock;
+
+  /** The errors of each address since its last success. */
+  private final Map<InetAddress, Integer> errors = new ConcurrentHashMap<>();
 
   @GuardedBy("this")
   private final Map<InetAddress, Long> avoidedUntil = new HashMap<>();
@@ -53,6 +60,7 @@ final class EndpointAddressSelector {
    */
   synchronized List<InetAddress> order(List<InetAddress> resolved) {
     known = resolved;
+    errors.keySet().retainAll(resolved);
     long now = nanoClock.getAsLong();
     avoidedUntil.values().removeIf(end -> end - now <= 0);
     List<InetAddress> order = new ArrayList<>();
@@ -71,6 +79,17 @@ final class EndpointAddressSelector {
   synchronized void failed(InetAddress address, Duration avoidFor) {
     long until = nanoClock.getAsLong() + avoidFor.toNanos();
     avoidedUntil.merge(address, until, (before, next) -> next - before > 0 ? next : before);
+  }
+
+  /** Counts an error that a sound server may also cause. */
+  void erred(InetAddress address) {
+    if (errors.merge(address, 1, Integer::sum) >= ERRORS_IN_A_ROW) {
+      failed(address, AFTER_REQUEST_FAILURE);
+    }
+  }
+
+  void succeeded(InetAddress address) {
+    errors.remove(address);
   }
 
   /** Whether the address has failed recently while another one has not. */

@@ -32,8 +32,8 @@ public final class ErrorResponseParser {
     Matcher prolog = ERROR_PROLOG.matcher(new String(body, StandardCharsets.ISO_8859_1));
     if (prolog.lookingAt()) {
       AwsErrorDetails.Builder details = AwsErrorDetails.builder().serviceName("S3");
-      read(Arrays.copyOfRange(body, prolog.end(), body.length), details);
-      throw S3Exception.builder().awsErrorDetails(details.build()).statusCode(status).build();
+      AwsServiceException.Builder error = S3Exception.builder().statusCode(status);
+      throw read(Arrays.copyOfRange(body, prolog.end(), body.length), error, details);
     }
   }
 
@@ -49,18 +49,19 @@ public final class ErrorResponseParser {
               .putHeader(REGION_HEADER, region)
               .build());
     }
-    read(response.readRemaining(XML_BYTES_MAX), details);
-    return S3Exception.builder()
-        .awsErrorDetails(details.build())
-        .statusCode(response.status())
-        .requestId(response.header("x-amz-request-id"))
-        .build();
+    AwsServiceException.Builder error =
+        S3Exception.builder()
+            .statusCode(response.status())
+            .requestId(response.header("x-amz-request-id"))
+            .extendedRequestId(response.header("x-amz-id-2"));
+    return read(response.readRemaining(XML_BYTES_MAX), error, details);
   }
 
   /**
    * Parses on a best-effort basis: a proxy may respond in HTML, and a response may be truncated.
    */
-  private static void read(byte[] xml, AwsErrorDetails.Builder details) {
+  private static AwsServiceException read(
+      byte[] xml, AwsServiceException.Builder error, AwsErrorDetails.Builder details) {
     try {
       S3XmlParser.walk(
           xml,
@@ -69,11 +70,16 @@ public final class ErrorResponseParser {
               details.errorCode(text.strip());
             } else if (name.equals("Message")) {
               details.errorMessage(text.strip());
+            } else if (name.equals("RequestId")) {
+              error.requestId(text.strip());
+            } else if (name.equals("HostId")) {
+              error.extendedRequestId(text.strip());
             }
           });
     } catch (XMLStreamException e) {
       // Keep the fields that were parsed before the error.
     }
+    return error.awsErrorDetails(details.build()).build();
   }
 
   public static String code(AwsServiceException response) {

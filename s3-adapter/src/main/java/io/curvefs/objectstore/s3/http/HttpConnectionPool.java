@@ -2,6 +2,7 @@ package io.curvefs.objectstore.s3.http;
 
 import java.io.IOException;
 import java.net.InetAddress;
+import java.net.SocketTimeoutException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Base64;
@@ -13,6 +14,7 @@ import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.LongSupplier;
 import javax.net.ssl.SSLException;
@@ -133,7 +135,7 @@ public final class HttpConnectionPool {
       return connection;
     } catch (IOException e) {
       if (tls == TlsProvider.JDK || !(e instanceof SSLException)) { // else the JDK tries next
-        failed(wire);
+        failed(wire, wire.cause(e));
       }
       throw wire.cause(e);
     } finally {
@@ -144,14 +146,27 @@ public final class HttpConnectionPool {
   }
 
   /**
-   * Records that this connection's server has failed, so that other addresses are preferred for a
-   * while.
+   * Records that this connection's server has failed a request. Other addresses are preferred for a
+   * while after several failures in a row, or after one timeout, which is costly to repeat.
    */
-  public void failed(BlockingTcpConnection wire) {
+  public void failed(BlockingTcpConnection wire, Exception cause) {
     InetAddress address = wire.address();
-    if (address != null && !Thread.currentThread().isInterrupted()) {
+    if (address == null || Thread.currentThread().isInterrupted()) {
+      return;
+    }
+    if (cause instanceof SocketTimeoutException || cause.getCause() instanceof TimeoutException) {
       addresses.failed(address, EndpointAddressSelector.AFTER_REQUEST_FAILURE);
-      closeIdleLongerThan(IDLE_MAX_AFTER_FAILURE);
+    } else {
+      addresses.erred(address);
+    }
+    closeIdleLongerThan(IDLE_MAX_AFTER_FAILURE);
+  }
+
+  /** Records that this connection's server has answered a request properly. */
+  public void succeeded(BlockingTcpConnection wire) {
+    InetAddress address = wire.address();
+    if (address != null) {
+      addresses.succeeded(address);
     }
   }
 

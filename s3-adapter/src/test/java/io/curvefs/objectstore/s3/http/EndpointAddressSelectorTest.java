@@ -60,4 +60,18 @@ class EndpointAddressSelectorTest {
     assertThat(addresses.order(List.of(a, b))).containsExactly(b, a);
     assertThat(addresses.isAvoided(a)).isFalse();
   }
+
+  @Test
+  void only_errors_in_a_row_make_an_address_avoided() {
+    assertThat(addresses.order(List.of(a, b))).hasSize(2);
+    for (int i = 0; i < 10; i++) {
+      addresses.succeeded(a);
+      addresses.erred(a);
+      addresses.erred(a);
+    }
+    assertThat(addresses.isAvoided(a)).isFalse();
+
+    addresses.erred(a);
+    assertThat(addresses.isAvoided(a)).isTrue();
+  }
 }

@@ -419,7 +419,7 @@ class TlsConnectionTest {
     assertThat(pool.acquire(TIMEOUT)).isSameAs(newer);
     assertThat(older.wire().isOpen()).isTrue();
 
-    pool.failed(newer.wire());
+    pool.failed(newer.wire(), new IOException("reset"));
     assertThat(older.wire().isOpen()).isFalse();
 
     pool.release(newer, true);
