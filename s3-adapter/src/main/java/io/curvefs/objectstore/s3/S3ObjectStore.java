@@ -58,6 +58,9 @@ public final class S3ObjectStore implements ObjectStore {
   private final BatchDeleter batchDelete;
   private volatile boolean reissuesBlockPuts;
 
+  /** The client of a store that has no lifecycle rules, and may log each request for them. */
+  private volatile @Nullable S3HttpClient withoutRules;
+
   S3ObjectStore(
       Supplier<S3Location> locationSupplier,
       CaBundle trusted,
@@ -291,9 +294,17 @@ public final class S3ObjectStore implements ObjectStore {
 
   @Override
   public Optional<String> findHarmfulRule(String prefix) throws ObjectStoreException {
+    S3HttpClient http = clients.current().objects();
     try {
-      return LifecycleCheck.findHarmfulRule(clients.current().objects(), prefix);
+      return http.equals(withoutRules)
+          ? Optional.empty()
+          : LifecycleCheck.findHarmfulRule(http, prefix);
     } catch (IOException | RuntimeException e) {
+      if (e instanceof AwsServiceException response
+          && response.statusCode() == HttpStatus.SC_NOT_IMPLEMENTED) {
+        withoutRules = http;
+        return Optional.empty();
+      }
       throw new S3FailureClassifier(clients, limits).classify("reading the lifecycle rules", e);
     }
   }

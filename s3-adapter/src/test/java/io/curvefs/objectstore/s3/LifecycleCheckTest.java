@@ -4,7 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.testing.MemoryS3Server;
+import io.curvefs.objectstore.testing.S3ErrorResponse;
 import java.io.IOException;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -62,5 +64,20 @@ class LifecycleCheckTest {
   void a_rule_of_google_is_understood(String action, String condition, String effect)
       throws IOException {
     assertEffect("<Action>" + action + "</Action><Condition>" + condition + "</Condition>", effect);
+  }
+
+  @Test
+  void a_store_that_does_not_implement_rules_is_asked_once() throws IOException {
+    try (MemoryS3Server s3 = MemoryS3Server.start();
+        ObjectStore store = S3ObjectStore.open(s3.location("data"), S3ConnectionLimits.DEFAULTS)) {
+      s3.beforeRequest(
+          request -> {
+            throw new S3ErrorResponse(501, "NotImplemented");
+          });
+
+      assertThat(store.findHarmfulRule("fs/")).isEmpty();
+      assertThat(store.findHarmfulRule("fs/")).isEmpty();
+      assertThat(s3.requests()).hasSize(1);
+    }
   }
 }

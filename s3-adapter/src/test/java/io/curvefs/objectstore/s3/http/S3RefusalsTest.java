@@ -121,7 +121,7 @@ class S3RefusalsTest {
             "bucket", server.endpoint(), "us-east-1", S3Credentials.of("nobody", "topsecret"));
     assertThat(refusal(location, Kind.ACCESS_DENIED))
         .startsWith("access to bucket 'bucket' denied (InvalidAccessKeyId: ")
-        .endsWith("): check --access-key/--secret-key or the AWS credential chain");
+        .contains("): check --access-key/--secret-key or the AWS credential chain [request id ");
   }
 
   @Test
