@@ -14,6 +14,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.simulation.SimulatedRaft.Uncommitted;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.Whiteout;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import java.time.Duration;
 import java.util.concurrent.Callable;
@@ -45,6 +46,8 @@ class ReusedNameTest {
     REPLACE,
     REPLACE_FROM_ANOTHER_GROUP,
     EXCHANGE,
+    WHITEOUT,
+    WHITEOUT_TO_ANOTHER_GROUP,
     RENAME_AND_UNLINK
   }
 
@@ -182,6 +185,12 @@ class ReusedNameTest {
               case REPLACE_FROM_ANOTHER_GROUP ->
                   mutator.rename(distant, name("other"), directory, NAME);
               case EXCHANGE -> mutator.exchange(directory, name("other"), directory, NAME);
+              case WHITEOUT ->
+                  mutator.renameWithWhiteout(
+                      directory, NAME, directory, moved, Whiteout.getDefaultInstance(), true);
+              case WHITEOUT_TO_ANOTHER_GROUP ->
+                  mutator.renameWithWhiteout(
+                      directory, NAME, distant, moved, Whiteout.getDefaultInstance(), true);
               case RENAME_AND_UNLINK -> {
                 mutator.rename(directory, NAME, directory, moved);
                 mutator.unlink(directory, moved);

@@ -14,8 +14,10 @@ import io.curvefs.metaserver.simulation.SimulatedRaft.Uncommitted;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.Whiteout;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
@@ -65,7 +67,22 @@ class TwoPhaseCommitTest {
           Rename rename = new Rename(test);
           for (Entry entry : Entry.values()) {
             for (Step step : Step.values()) {
-              rename.runWithFault(entry, step, fault);
+              rename.runWithFault(entry, step, fault, false);
+            }
+          }
+        });
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void a_rename_leaves_exactly_one_whiteout(Fault fault) {
+    ScriptedCluster.run(
+        3,
+        test -> {
+          Rename rename = new Rename(test);
+          for (Entry entry : List.of(Entry.PREPARE, Entry.DECISION)) {
+            for (Step step : Step.values()) {
+              rename.runWithFault(entry, step, fault, true);
             }
           }
         });
@@ -94,7 +111,8 @@ class TwoPhaseCommitTest {
       return test.observer.meta().groupOf(inode);
     }
 
-    void runWithFault(Entry entry, Step step, Fault fault) throws Exception {
+    void runWithFault(Entry entry, Step step, Fault fault, boolean leavesWhiteout)
+        throws Exception {
       String what = fault + " when " + entry + " is " + step;
       RaftGroupId home = groupOf(from);
       RaftGroupId participant = groupOf(to);
@@ -105,8 +123,19 @@ class TwoPhaseCommitTest {
       CompletableFuture<Boolean> injected =
           test.after(step, entry::matches, () -> inject(fault, home, participant));
 
-      // A second execution would fail with ENOENT.
-      namespace.mutator().renameNoReplace(from, name("moved"), to, name("moved"));
+      // A second execution would fail with EEXIST or ENOENT.
+      if (leavesWhiteout) {
+        namespace
+            .mutator()
+            .renameWithWhiteout(
+                from, name("moved"), to, name("moved"), Whiteout.getDefaultInstance(), false);
+        assertThat(namespace.attributes(namespace.child(from, name("moved"))).type())
+            .as(what)
+            .isEqualTo(FileType.CHARACTER_DEVICE);
+        namespace.mutator().unlink(from, name("moved"));
+      } else {
+        namespace.mutator().renameNoReplace(from, name("moved"), to, name("moved"));
+      }
 
       assertThat(namespace.fetchChild(to, name("moved"))).as(what).isEqualTo(moved);
       assertThatThrownBy(() -> namespace.fetchChild(from, name("moved")), what)

@@ -163,6 +163,24 @@ class DumpTreeImporterTest extends InspectionFixture {
   }
 
   @Test
+  void birth_times_survive_and_none_is_invented() throws IOException {
+    add("/", inode(FileType.DIRECTORY));
+    add("/new", inode(FileType.DIRECTORY).setBirthNanos(1_000_000_007));
+    addFile("/new/file", inode(FileType.REGULAR).setBirthNanos(2_000_000_007), 1);
+    add("/old", inode(FileType.DIRECTORY));
+    addFile("/old/file", inode(FileType.REGULAR), 1);
+
+    load();
+
+    assertDumpIsEqual();
+    assertThat(body("again"))
+        .filteredOn(line -> line.contains("btime"))
+        .satisfiesExactly(
+            line -> assertThat(line).contains("\"btime\":\"1970-01-01T00:00:01.000000007Z\""),
+            line -> assertThat(line).contains("\"btime\":\"1970-01-01T00:00:02.000000007Z\""));
+  }
+
+  @Test
   void a_rejected_batch_names_its_invalid_file() {
     add("/", inode(FileType.DIRECTORY));
     add("/a", inode(FileType.FIFO));

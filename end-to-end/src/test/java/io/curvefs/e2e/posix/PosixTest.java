@@ -122,7 +122,7 @@ class PosixTest {
                 END
                 echo one > a; echo two > b; mkdir d; ln a c
                 python3 r.py 1 a b; python3 r.py 1 a c; python3 r.py 1 a d; python3 r.py 1 no e
-                python3 r.py 1 a d/a; python3 r.py 1 d e; python3 r.py 4 b c
+                python3 r.py 1 a d/a; python3 r.py 1 d e; python3 r.py 6 b c
                 cat b c e/a; ls
                 """))
         .isEqualTo(

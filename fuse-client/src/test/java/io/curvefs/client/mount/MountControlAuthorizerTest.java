@@ -40,6 +40,7 @@ class MountControlAuthorizerTest {
         0,
         0,
         0,
+        0,
         ByteString.EMPTY,
         1,
         1,

@@ -68,6 +68,7 @@ final class CreateBatchOperation {
               .setParent(batch.getParent())
               .addAllTrees(parent.getExtras().getTreesList())
               .setFirstInode(context.newInodes(parentId.partition(), batch.getEntriesCount()))
+              .setRecordsBirth(context.recordsBirth())
               .addAllEntries(entries);
       plan.step(parentId, Effect.newBuilder().setInsertEntries(insert));
     }

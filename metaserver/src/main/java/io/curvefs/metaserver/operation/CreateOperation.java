@@ -1,11 +1,13 @@
 package io.curvefs.metaserver.operation;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.state.InodeVersionCalculator;
 import io.curvefs.posix.Acl;
+import io.curvefs.posix.BirthTimes;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
@@ -38,18 +40,25 @@ final class CreateOperation {
     if (context.dentry(parentId, create.getName()) != null) {
       throw new ErrorCodeException(ErrorCode.EEXIST);
     }
+    MutationPlan.Builder plan = MutationPlan.builder().parent(parentId);
+    return plan.replyValue(addSteps(plan, create, parent, context)).build();
+  }
+
+  /** Adds the steps that create an inode under a name that is free by then, and returns it. */
+  @CanIgnoreReturnValue
+  static Inode addSteps(
+      MutationPlan.Builder plan, Create create, Inode parent, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
+    InodeId parentId = new InodeId(parent.getId());
     boolean directory = create.getType() == FileType.DIRECTORY;
     int partition =
         directory ? DirectoryPlacement.partition(create, parent, context) : parentId.partition();
     long id = context.newInode(partition);
     Inode inode = inode(create, parent, id, context);
-    return MutationPlan.builder()
-        .step(
+    plan.step(
             partition, Effect.newBuilder().setInsertInode(InsertInode.newBuilder().setInode(inode)))
-        .insertDentry(parentId, parent, create.getName(), id, create.getType())
-        .replyValue(inode)
-        .parent(parentId)
-        .build();
+        .insertDentry(parentId, parent, create.getName(), id, create.getType());
+    return inode;
   }
 
   static void checkType(FileType type, ByteString symlinkTarget) throws ErrorCodeException {
@@ -90,6 +99,10 @@ final class CreateOperation {
             .setSymlinkTarget(create.getSymlinkTarget())
             .setVersion(InodeVersionCalculator.next(0, context.versionEpoch()))
             .setGeneration(context.versionEpoch());
+    if (context.recordsBirth()) {
+      inode.setBirthNanos(
+          create.hasBirthNanos() ? create.getBirthNanos() : BirthTimes.nanos(context.time()));
+    }
     if (directory) {
       inode.setParent(create.getParent());
     }

@@ -99,6 +99,11 @@ public interface MutationPlanningContext {
     return false;
   }
 
+  /** Whether the cluster's format version has birth times. */
+  default boolean recordsBirth() {
+    return false;
+  }
+
   /** Whether any session may have the inode open. The inode must be in this group. */
   boolean mayBeOpen(InodeId id);
 

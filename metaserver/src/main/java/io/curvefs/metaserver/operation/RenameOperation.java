@@ -6,6 +6,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.state.LinkLists;
 import io.curvefs.proto.ChangeLinks;
+import io.curvefs.proto.Create;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
@@ -57,6 +58,9 @@ final class RenameOperation {
     }
     MutationPlan.Builder plan = MutationPlan.builder().reply(child, null).parent(from);
     plan.removeDentry(from, rename.getName(), moved);
+    if (rename.hasWhiteout()) {
+      CreateOperation.addSteps(plan, whiteout(rename), sourceDirectory, context);
+    }
     put(plan, targetDirectory, rename.getNewName(), moved, target);
     if (target != null) {
       InodeId replaced = OperationChecks.id(target.getChild());
@@ -76,6 +80,17 @@ final class RenameOperation {
         rename.getNewName(),
         context);
     return plan.build();
+  }
+
+  /** What RENAME_WHITEOUT leaves under the old name: a device 0:0 without permissions. */
+  private static Create whiteout(Rename rename) {
+    return Create.newBuilder()
+        .setParent(rename.getParent())
+        .setName(rename.getName())
+        .setType(FileType.CHARACTER_DEVICE)
+        .setUid(rename.getWhiteout().getUid())
+        .setGid(rename.getWhiteout().getGid())
+        .build();
   }
 
   /**

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.state;
 
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.posix.BirthTimes;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportedContent;
@@ -54,6 +55,7 @@ record NewEntryEffects(
           inode(entry.getInode(), insert.getTreesList(), poolSet)
               .setId(id)
               .setCtime(entry.hasCtime() ? entry.getCtime() : inodes.time())
+              .setBirthNanos(insert.getRecordsBirth() ? birthNanos(entry) : BirthTimes.UNKNOWN)
               .setAllocated(allocated)
               .build());
     }
@@ -61,6 +63,10 @@ record NewEntryEffects(
     if (shares) {
       SharedSliceIndex.recordSharing(rows, fileSystem, inodes.logIndex());
     }
+  }
+
+  private long birthNanos(NewEntry entry) {
+    return entry.hasBirthNanos() ? entry.getBirthNanos() : BirthTimes.nanos(inodes.time());
   }
 
   /** Returns the bytes that the chunks cover. */

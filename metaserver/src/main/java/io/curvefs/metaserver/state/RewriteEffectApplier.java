@@ -121,6 +121,7 @@ record RewriteEffectApplier(
         .setLength(file.getLength())
         .setAtime(file.getAtime())
         .setMtime(file.getMtime())
+        .setBirthNanos(file.getBirthNanos())
         .setDataVersion(file.getDataVersion())
         .setExtras(
             file.getExtras().toBuilder()

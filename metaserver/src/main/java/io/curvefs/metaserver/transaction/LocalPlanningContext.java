@@ -38,6 +38,7 @@ import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.Trashed;
 import io.curvefs.proto.VolumeStorage;
 import io.curvefs.proto.WritesSince;
+import io.curvefs.slice.FormatVersion;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeSet;
 import java.util.List;
@@ -79,6 +80,11 @@ public class LocalPlanningContext implements MutationPlanningContext {
   @Override
   public final boolean recordsReuse() {
     return group.recordsReuse();
+  }
+
+  @Override
+  public final boolean recordsBirth() {
+    return group.formatVersion() > FormatVersion.PREVIOUS;
   }
 
   @Override

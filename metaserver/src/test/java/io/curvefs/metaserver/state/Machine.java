@@ -66,6 +66,7 @@ final class Machine {
   boolean mayBeOpen;
   boolean hasTrash;
   boolean ordersWrites;
+  boolean recordsBirth = true;
 
   /** The session that requests come from. */
   int session = SESSION;
@@ -205,6 +206,11 @@ final class Machine {
     @Override
     public boolean mayHavePendingWrites() {
       return true;
+    }
+
+    @Override
+    public boolean recordsBirth() {
+      return recordsBirth;
     }
 
     @Override

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectVersion;
 import io.curvefs.objectstore.S3RequestOptions;
+import io.curvefs.posix.BirthTimes;
 import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.Deleter;
 import io.curvefs.proto.Extent;
@@ -184,6 +185,7 @@ final class DumpLineParser {
             .setAtime(time("atime"))
             .setMtime(time("mtime"))
             .setCtime(time("ctime"))
+            .setBirthNanos(json.has("btime") ? BirthTimes.nanos(time("btime")) : BirthTimes.UNKNOWN)
             .setNlink(json.has("links") ? (int) number("links", Integer.MAX_VALUE) : 1)
             .setRdev(json.has("rdev") ? (int) number("rdev", UNSIGNED_MAX) : 0);
     if (type == FileType.REGULAR) {

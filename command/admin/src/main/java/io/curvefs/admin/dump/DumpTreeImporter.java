@@ -454,7 +454,8 @@ public final class DumpTreeImporter {
             .setName(node.lastName())
             .setType(FileType.DIRECTORY)
             .setUid(inode.getUid())
-            .setGid(inode.getGid());
+            .setGid(inode.getGid())
+            .setBirthNanos(inode.getBirthNanos());
     if (inode.getExtras().hasSnapshot()) {
       create.setSnapshot(DumpedInodeEntry.snapshotMark(inode));
     }

@@ -3,6 +3,7 @@ package io.curvefs.admin.dump;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.posix.Acl;
+import io.curvefs.posix.BirthTimes;
 import io.curvefs.proto.Deleter;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
@@ -172,6 +173,9 @@ public final class DumpWriter {
             .text("atime", DumpTextCodec.of(inode.getAtime()))
             .text("mtime", DumpTextCodec.of(inode.getMtime()))
             .text("ctime", DumpTextCodec.of(inode.getCtime()));
+    if (inode.getBirthNanos() != BirthTimes.UNKNOWN) {
+      line.text("btime", DumpTextCodec.of(BirthTimes.time(inode.getBirthNanos())));
+    }
     if (inode.getType() != FileType.DIRECTORY && inode.getNlink() > 1) {
       line.raw("links", inode.getNlink());
     }

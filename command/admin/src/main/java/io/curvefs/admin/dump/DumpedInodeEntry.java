@@ -102,6 +102,6 @@ final class DumpedInodeEntry {
 
   NewEntry build() {
     endChunk();
-    return entry.setCtime(inode.getCtime()).build();
+    return entry.setCtime(inode.getCtime()).setBirthNanos(inode.getBirthNanos()).build();
   }
 }

@@ -18,6 +18,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param mode permission bits, 0 to 07777
  * @param length the size in bytes
+ * @param birthNanos see {@link io.curvefs.posix.BirthTimes}
  * @param parent the parent inode of a directory; 0 for other types
  * @param version increases with every change of the inode
  * @param dataVersion increases when the file's data changes
@@ -47,6 +48,7 @@ public record Attributes(
     int mtimeNanos,
     long ctimeSeconds,
     int ctimeNanos,
+    long birthNanos,
     int rdev,
     ByteString symlinkTarget,
     long parent,
@@ -92,6 +94,7 @@ public record Attributes(
         inode.getMtime().getNanos(),
         inode.getCtime().getSeconds(),
         inode.getCtime().getNanos(),
+        inode.getBirthNanos(),
         inode.getRdev(),
         inode.getSymlinkTarget(),
         inode.getParent(),
@@ -196,6 +199,7 @@ public record Attributes(
         mtimeNanos,
         ctimeSeconds,
         ctimeNanos,
+        birthNanos,
         rdev,
         symlinkTarget,
         parent,
@@ -230,6 +234,7 @@ public record Attributes(
         mtime.getNanos(),
         ctime != null ? ctime.getSeconds() : ctimeSeconds,
         ctime != null ? ctime.getNanos() : ctimeNanos,
+        birthNanos,
         rdev,
         symlinkTarget,
         parent,

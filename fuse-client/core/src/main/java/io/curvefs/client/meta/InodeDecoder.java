@@ -29,6 +29,7 @@ public final class InodeDecoder {
   private final DecodedTimestamp atime = new DecodedTimestamp();
   private final DecodedTimestamp mtime = new DecodedTimestamp();
   private final DecodedTimestamp ctime = new DecodedTimestamp();
+  private long birthNanos;
   private int rdev;
   private ByteString symlinkTarget = ByteString.EMPTY;
   private long parent;
@@ -77,6 +78,7 @@ public final class InodeDecoder {
       case Inode.ATIME_FIELD_NUMBER -> read(atime);
       case Inode.MTIME_FIELD_NUMBER -> read(mtime);
       case Inode.CTIME_FIELD_NUMBER -> read(ctime);
+      case Inode.BIRTH_NANOS_FIELD_NUMBER -> birthNanos = in.readSFixed64();
       case Inode.RDEV_FIELD_NUMBER -> rdev = in.readUInt32();
       case Inode.SYMLINK_TARGET_FIELD_NUMBER -> symlinkTarget = in.readBytes();
       case Inode.PARENT_FIELD_NUMBER -> parent = in.readUInt64();
@@ -121,6 +123,7 @@ public final class InodeDecoder {
         mtime.nanos,
         ctime.seconds,
         ctime.nanos,
+        birthNanos,
         rdev,
         symlinkTarget,
         parent,

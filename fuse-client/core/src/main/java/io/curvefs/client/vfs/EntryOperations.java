@@ -10,6 +10,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.Whiteout;
 import java.io.IOException;
 import java.util.function.Supplier;
 
@@ -129,6 +130,27 @@ public final class EntryOperations {
       InodeId parent, ByteString name, InodeId newParent, ByteString newName) throws IOException {
     Runnable onRenamed = prepareRename(parent, name, newParent, newName);
     namespace.mutator().renameNoReplace(parent, name, newParent, newName);
+    onRenamed.run();
+  }
+
+  /**
+   * renameat2(2) with RENAME_WHITEOUT. The whiteout belongs to the caller, and counts for quotas.
+   *
+   * @param mayReplace false with RENAME_NOREPLACE
+   */
+  public void renameWithWhiteout(
+      CallerIdentity caller,
+      InodeId parent,
+      ByteString name,
+      InodeId newParent,
+      ByteString newName,
+      boolean mayReplace)
+      throws IOException {
+    Create.Builder device = prepareCreate(caller, parent, name, FileType.CHARACTER_DEVICE, 0);
+    Whiteout whiteout =
+        Whiteout.newBuilder().setUid(device.getUid()).setGid(device.getGid()).build();
+    Runnable onRenamed = prepareRename(parent, name, newParent, newName);
+    namespace.mutator().renameWithWhiteout(parent, name, newParent, newName, whiteout, mayReplace);
     onRenamed.run();
   }
 

@@ -35,6 +35,7 @@ class InodeDecoderTest {
             .setLength(random.nextLong())
             .setAtime(time(random))
             .setCtime(time(random))
+            .setBirthNanos(random.nextLong())
             .setRdev(random.nextInt());
       }
       if (random.nextInt(4) != 0) {

@@ -89,6 +89,7 @@ final class FakeTree implements WarmupNamespace {
         0,
         0,
         0,
+        0,
         ByteString.copyFromUtf8(target),
         parent,
         1,

@@ -23,10 +23,11 @@ import java.util.function.Supplier;
 
 /** Maps the FUSE requests that resolve or change names to VFS calls. Thread-safe. */
 final class FuseNameCallbacks {
-  /** RENAME_NOREPLACE and RENAME_EXCHANGE, renameat2(2). */
+  /** RENAME_NOREPLACE, RENAME_EXCHANGE and RENAME_WHITEOUT, renameat2(2). */
   private static final int NO_REPLACE = 1;
 
   private static final int EXCHANGE = 2;
+  private static final int WHITEOUT = 4;
 
   /**
    * For the Hadoop client, because Java has no RENAME_NOREPLACE: a rename to a header and a name is
@@ -236,6 +237,19 @@ final class FuseNameCallbacks {
                       () -> vfs.entries().rename(credentials(request), from, source, to, target));
           case NO_REPLACE -> () -> vfs.entries().renameNoReplace(from, source, to, target);
           case EXCHANGE -> () -> vfs.entries().exchange(from, source, to, target);
+          case WHITEOUT, WHITEOUT | NO_REPLACE ->
+              () ->
+                  asCaller(
+                      request,
+                      () ->
+                          vfs.entries()
+                              .renameWithWhiteout(
+                                  replies.caller(request),
+                                  from,
+                                  source,
+                                  to,
+                                  target,
+                                  flags == WHITEOUT));
           default -> throw new ErrorCodeException(ErrorCode.EINVAL);
         };
     nodes.rename(parent, source, newParent, target, flags == EXCHANGE, change);

@@ -14,6 +14,7 @@ final class FuseOpcodeTranslator {
 
   private static final int UNIQUE = 8;
 
+  private static final int GETATTR = 3;
   private static final int SETATTR = 4;
   private static final int RENAME = 12;
   private static final int WRITE = 16;
@@ -24,6 +25,9 @@ final class FuseOpcodeTranslator {
   private static final int RENAME2 = 45;
   private static final int LSEEK = 46;
   private static final int COPY_FILE_RANGE = 47;
+
+  /** Since Linux 6.6, and only if a program asks for the birth time. Starts like a GETATTR. */
+  private static final int STATX = 52;
 
   /**
    * Linux 6.18 tries this opcode first. If two concurrent requests are rejected, it stops sending
@@ -53,6 +57,7 @@ final class FuseOpcodeTranslator {
   /** Extra fields of the request that the current thread is serving. */
   private static final class RequestExtras {
     boolean wantsAttributes;
+    boolean wantsBirthTime;
     boolean clearsSetuid;
     int renameFlags;
     long body;
@@ -66,6 +71,7 @@ final class FuseOpcodeTranslator {
   int translate(long request) {
     RequestExtras now = current.get();
     now.wantsAttributes = false;
+    now.wantsBirthTime = false;
     now.clearsSetuid = false;
     now.renameFlags = 0;
     now.body = request + HEADER_BYTES;
@@ -73,6 +79,10 @@ final class FuseOpcodeTranslator {
       case READDIRPLUS -> {
         now.wantsAttributes = true;
         NativeMemory.putInt(request + OPCODE, READDIR);
+      }
+      case STATX -> {
+        now.wantsBirthTime = true;
+        NativeMemory.putInt(request + OPCODE, GETATTR);
       }
       case RENAME2 -> {
         now.renameFlags = NativeMemory.getInt(request + RENAME2_FLAGS);
@@ -104,6 +114,11 @@ final class FuseOpcodeTranslator {
   /** Whether directory entries must be returned with their attributes (READDIRPLUS). */
   boolean wantsAttributes() {
     return current.get().wantsAttributes;
+  }
+
+  /** Whether a request for attributes needs the reply of STATX. */
+  boolean wantsBirthTime() {
+    return current.get().wantsBirthTime;
   }
 
   /**

@@ -138,11 +138,15 @@ final class FuseOperations {
 
   private void getattr(long request, long inode, long fileInfo) throws IOException {
     InodeId id = requests.inode(inode);
-    replies.attributes(
-        request,
+    Attributes attributes =
         fileInfo == 0
             ? vfs.requests().getattr(id)
-            : vfs.requests().getattrForRead(id, FuseReplies.handle(fileInfo)));
+            : vfs.requests().getattrForRead(id, FuseReplies.handle(fileInfo));
+    if (opcodeShim.wantsBirthTime()) {
+      replies.statx(request, attributes);
+    } else {
+      replies.attributes(request, attributes);
+    }
   }
 
   private void setattr(long request, long inode, long stat, long toSet, long fileInfo)

@@ -8,6 +8,7 @@ import io.curvefs.client.vfs.KernelNodes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -183,6 +184,15 @@ final class FuseReplies {
     long stat = scratch.get().entry + ENTRY_ATTR;
     StatLayout.write(stat, attributes);
     completeRequest().fuse_reply_attr(request, stat, attributeSeconds(attributes));
+  }
+
+  /** Replies with struct fuse_statx_out: the timeout, flags, two spare words and the attributes. */
+  void statx(long request, Attributes attributes) {
+    Duration timeout = attributeTimeouts.apply(attributes);
+    ByteBuffer data = dataBuffer().order(ByteOrder.nativeOrder());
+    data.putLong(timeout.toSeconds()).putInt(timeout.toNanosPart()).putInt(0).putLong(0).putLong(0);
+    StatLayout.putFuseStatx(data, attributes);
+    data(request);
   }
 
   private double attributeSeconds(Attributes attributes) {

@@ -1,6 +1,7 @@
 package io.curvefs.client.fuse.jnr;
 
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.posix.BirthTimes;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
@@ -30,6 +31,13 @@ final class StatLayout {
   private static final long CTIME_NANOS = 112;
 
   private static final int PERMISSIONS = 07777;
+
+  // The mask of statx(2)
+  private static final int STATX_BASIC_STATS = 0x7ff;
+  private static final int STATX_BTIME = 0x800;
+
+  /** The end of struct fuse_statx: the mount's device, which the kernel knows, and spare words. */
+  private static final byte[] STATX_UNUSED = new byte[120];
 
   // to_set of setattr, fuse_lowlevel.h
   private static final int SET_MODE = 1;
@@ -78,6 +86,25 @@ final class StatLayout {
     data.putInt(typeBits(attributes.type()) | attributes.mode());
     data.putInt(attributes.nlink()).putInt(attributes.uid()).putInt(attributes.gid());
     data.putInt(attributes.rdev()).putInt(PREFERRED_IO_BYTES).putInt(0);
+  }
+
+  /** Writes {@code struct fuse_statx}, 256 bytes. */
+  static void putFuseStatx(ByteBuffer data, Attributes attributes) {
+    boolean hasBirth = attributes.birthNanos() != BirthTimes.UNKNOWN;
+    data.putInt(STATX_BASIC_STATS | (hasBirth ? STATX_BTIME : 0)).putInt(PREFERRED_IO_BYTES);
+    data.putLong(0); // the flags of chattr(1)
+    data.putInt(attributes.nlink()).putInt(attributes.uid()).putInt(attributes.gid());
+    data.putShort((short) (typeBits(attributes.type()) | attributes.mode())).putShort((short) 0);
+    data.putLong(attributes.id().value()).putLong(attributes.length()).putLong(blocks(attributes));
+    data.putLong(0); // the supported flags
+    Timestamp birth = BirthTimes.time(attributes.birthNanos());
+    data.putLong(attributes.atimeSeconds()).putInt(attributes.atimeNanos()).putInt(0);
+    data.putLong(birth.getSeconds()).putInt(birth.getNanos()).putInt(0);
+    data.putLong(attributes.ctimeSeconds()).putInt(attributes.ctimeNanos()).putInt(0);
+    data.putLong(attributes.mtimeSeconds()).putInt(attributes.mtimeNanos()).putInt(0);
+    int device = attributes.rdev(); // 12 bits of the minor number, the major, and 8 more
+    data.putInt((device >>> 8) & 0xfff).putInt((device & 0xff) | ((device >>> 12) & 0xfff00));
+    data.put(STATX_UNUSED);
   }
 
   private static long blocks(Attributes attributes) {

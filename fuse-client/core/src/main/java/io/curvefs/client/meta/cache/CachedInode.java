@@ -6,6 +6,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.table.RecordReader;
 import io.curvefs.client.meta.table.RecordWriter;
 import io.curvefs.id.InodeId;
+import io.curvefs.posix.BirthTimes;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.InodeExtras;
@@ -91,6 +92,7 @@ final class CachedInode extends CachedValue {
             .signed(of.atimeNanos() - of.mtimeNanos())
             .signed(of.ctimeSeconds() - of.mtimeSeconds())
             .signed(of.ctimeNanos() - of.mtimeNanos())
+            .unsigned(encodeBirth(of))
             .signed(of.dataVersion() - of.version())
             .signed(of.allocated() - of.length())
             .signed(of.generation() - (of.version() >>> GENERATION_SHIFT));
@@ -116,6 +118,13 @@ final class CachedInode extends CachedValue {
     return out.toBytes();
   }
 
+  /** Returns 0 if it is unknown, and otherwise one more than the bits that differ from ctime. */
+  private static long encodeBirth(Attributes of) {
+    return of.birthNanos() == BirthTimes.UNKNOWN
+        ? 0
+        : (of.birthNanos() ^ BirthTimes.nanos(of.ctimeSeconds(), of.ctimeNanos())) + 1;
+  }
+
   Attributes attributes(InodeId id) {
     RecordReader in = new RecordReader(attributes);
     FileType type =
@@ -131,6 +140,9 @@ final class CachedInode extends CachedValue {
     int atimeNanos = mtimeNanos + (int) in.signed();
     long ctimeSeconds = mtimeSeconds + in.signed();
     int ctimeNanos = mtimeNanos + (int) in.signed();
+    long birth = in.unsigned();
+    long birthNanos =
+        birth == 0 ? BirthTimes.UNKNOWN : (birth - 1) ^ BirthTimes.nanos(ctimeSeconds, ctimeNanos);
     long dataVersion = version + in.signed();
     long allocated = length + in.signed();
     int generation = (int) ((version >>> GENERATION_SHIFT) + in.signed());
@@ -154,6 +166,7 @@ final class CachedInode extends CachedValue {
         mtimeNanos,
         ctimeSeconds,
         ctimeNanos,
+        birthNanos,
         rdev,
         symlinkTarget,
         parent,

@@ -29,6 +29,8 @@ import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.RemoveDir;
 import io.curvefs.proto.Rename;
 import io.curvefs.proto.Unlink;
+import io.curvefs.proto.Whiteout;
+import io.curvefs.slice.FormatVersion;
 import java.util.List;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -303,6 +305,35 @@ public final class NamespaceMutator implements BatchNamespace {
     rename(parent, name, newParent, newName, mutation()::setRenameToNew);
   }
 
+  /**
+   * Renames an entry, and atomically puts a whiteout under its old name.
+   *
+   * @throws ErrorCodeException EINVAL before format version 13, as without RENAME_WHITEOUT
+   */
+  public void renameWithWhiteout(
+      InodeId parent,
+      ByteString name,
+      InodeId newParent,
+      ByteString newName,
+      Whiteout whiteout,
+      boolean mayReplace)
+      throws ErrorCodeException {
+    if (meta.routing().getFormatVersion() <= FormatVersion.PREVIOUS) {
+      throw new ErrorCodeException(
+          ErrorCode.EINVAL,
+          "RENAME_WHITEOUT needs format version 13: see 'curvefs cluster format-version'");
+    }
+    rename(
+        parent,
+        name,
+        newParent,
+        newName,
+        rename ->
+            mayReplace
+                ? mutation().setRename(rename.setWhiteout(whiteout))
+                : mutation().setRenameToNew(rename.setWhiteout(whiteout)));
+  }
+
   /** Atomically exchanges two entries. */
   public void exchange(InodeId parent, ByteString name, InodeId otherParent, ByteString otherName)
       throws ErrorCodeException {
@@ -343,7 +374,8 @@ public final class NamespaceMutator implements BatchNamespace {
           inodeCache.expire(touched.child());
         }
       }
-      if (changed != null && changed.reply().getChangedCount() > 0 && !mutation.hasExchange()) {
+      boolean freesName = !mutation.hasExchange() && !rename.hasWhiteout();
+      if (changed != null && changed.reply().getChangedCount() > 0 && freesName) {
         renamed(parent, name, newParent, newName, changed);
       } else { // also when both names are links to one file, in which case both remain
         names.invalidate(parent, name);

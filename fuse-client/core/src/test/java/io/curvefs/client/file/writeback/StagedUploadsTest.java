@@ -641,6 +641,7 @@ class StagedUploadsTest {
               0,
               0,
               0,
+              0,
               null,
               0,
               0,

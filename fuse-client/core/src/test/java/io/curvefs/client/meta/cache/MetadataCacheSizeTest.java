@@ -7,6 +7,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.cache.DirectoryListingCache.DirectoryRead;
 import io.curvefs.client.pagecache.KernelCacheFixture;
 import io.curvefs.id.InodeId;
+import io.curvefs.posix.BirthTimes;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportedObject;
@@ -63,6 +64,7 @@ class MetadataCacheSizeTest {
         .setAtime(time())
         .setMtime(time())
         .setCtime(time())
+        .setBirthNanos(BirthTimes.nanos(time().build()))
         .setVersion(((long) ERA << 20) + 3)
         .setDataVersion(((long) ERA << 20) + 2)
         .setGeneration(ERA)

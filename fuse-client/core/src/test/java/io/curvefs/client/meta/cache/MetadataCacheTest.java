@@ -121,6 +121,7 @@ class MetadataCacheTest {
               .setAtime(time.get())
               .setMtime(time.get())
               .setCtime(time.get())
+              .setBirthNanos(random.nextBoolean() ? 0 : random.nextLong())
               .setRdev((int) any.getAsLong())
               .setSymlinkTarget(random.nextBoolean() ? ByteString.EMPTY : name(id))
               .setParent(any.getAsLong())

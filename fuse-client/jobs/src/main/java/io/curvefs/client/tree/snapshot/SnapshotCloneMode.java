@@ -109,7 +109,8 @@ record SnapshotCloneMode(
   @Override
   public CloneTemplate template(ByteString name, InodeContents original) {
     NewEntry.Builder entry =
-        CloneTemplate.of(name, original, JobCaller.ROOT, 0).entry().toBuilder();
+        CloneTemplate.of(name, original, JobCaller.ROOT, 0).entry().toBuilder()
+            .setBirthNanos(original.getInode().getBirthNanos());
     entry
         .getInodeBuilder()
         .getExtrasBuilder()
@@ -157,6 +158,7 @@ record SnapshotCloneMode(
             .setMode(TreeServices.PRIVATE_DIRECTORY_MODE)
             .setUid(job.caller().uid())
             .setGid(job.caller().gid())
+            .setBirthNanos(original.getBirthNanos())
             .setSnapshot(SnapshotLayout.markOf(original));
     return destination.mutator().create(create).id();
   }
