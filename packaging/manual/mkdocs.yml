@@ -44,6 +44,7 @@ nav:
       - Slurm: docs/using/slurm.md
       - Spark and Hadoop: docs/using/spark.md
   - Moving data:
+      - Moving in and out: docs/using/migration.md
       - Importing: docs/using/import.md
       - Exporting: docs/using/export.md
       - Copying, cloning and removing: docs/using/copy.md

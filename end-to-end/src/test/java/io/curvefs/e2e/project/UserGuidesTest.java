@@ -22,6 +22,16 @@ class UserGuidesTest {
   private static final String HAS_NO_TOKEN =
       "{ curvefs fs list 2>&1 || true; } | grep 'authentication required: no token found'";
 
+  private static final String JOBS_CHANGE_THE_SOURCE =
+      "(cd /nfs/team; rm datasets/v1/dropped; mv datasets/v1 datasets/v2; ln -sfn v2 datasets/latest; echo weights > runs/step-2; echo more >> runs/step-1)";
+
+  private static final String OMITS_ENTRIES_OF_JUICEFS =
+      """
+      cd; mkdir -p jfs/{.trash,a}; touch jfs/{.trash/x,.config,.stats,a/.config}
+      curvefs copy --exclude '/.{trash,config,stats,accesslog,control}' jfs /mnt/train/jfs
+      test "$(cd /mnt/train/jfs; find . | sort | xargs)" = '. ./a ./a/.config'
+      """;
+
   /** The metaserver learns of the trash with its next heartbeat. */
   private static final String AWAIT_TRASH =
       "await sh -c 'cd /mnt/train; touch probe; rm probe; curvefs trash list . | grep probe'";
@@ -44,6 +54,14 @@ class UserGuidesTest {
             .then("diff -r /data/imagenet /mnt/train/unpacked")
             .then("diff -r /data/imagenet /mnt/train/samples")
             .then("test ! -e /mnt/train/imagenet-cleaned")
+            .page("docs/using/migration.md")
+            .before("on the first host", "sudo rm -r /mnt/train/team/{datasets,runs}")
+            .before("--trust-times", JOBS_CHANGE_THE_SOURCE)
+            .then("sudo diff -r -x '.nfs*' /nfs/team /nfs/returned")
+            .then("sudo diff -r /nfs/returned /nfs/returned-moved")
+            .then(
+                "cd /nfs/returned; test runs/step-1 -ef datasets/model -a -O runs/step-2 -a ! -e runs/.nfs0001")
+            .then(OMITS_ENTRIES_OF_JUICEFS)
             .page("docs/using/export.md")
             .page("docs/using/import.md")
             .before(
