@@ -30,7 +30,7 @@ metaserver:
   size: 100Gi
   # The servers' nodes must differ in this label. If empty, servers may share a node.
   antiAffinityKey: kubernetes.io/hostname
-  # The pause between two restarts of a rollout, in which DNS caches drop a pod's old address.
+  # A server is not ready for this long after its start. That pauses a rollout, so that DNS caches drop a pod's old address.
   minReadySeconds: 60
   # A port on which all pods can read the servers' metrics, such as 6702, without authentication. 0 disables it.
   metricsPort: 0

@@ -43,7 +43,6 @@ spec:
   # A pod's number is its server id.
   ordinals: {start: 1}
   podManagementPolicy: Parallel
-  minReadySeconds: {{ $values.minReadySeconds | int }}
   selector:
     matchLabels:
       {{- include "curvefs.labels" (list . "metaserver") | nindent 6 }}
@@ -101,6 +100,8 @@ spec:
           # Runs in the pod, because the port of /ready also serves the metrics.
           readinessProbe:
             exec: {command: [curl, -fsS, -m, "4", --noproxy, "*", "http://127.0.0.1:{{ $httpPort }}/ready"]}
+            # The pause of a rollout. Before Kubernetes 1.34, parallel pods ignore the StatefulSet's own setting for it.
+            initialDelaySeconds: {{ $values.minReadySeconds | int }}
             periodSeconds: 5
             timeoutSeconds: 5
           resources: {{ toJson $values.resources }}

@@ -258,6 +258,14 @@ class HelmChartTest {
         .doesNotContain("requiredDuringScheduling", "access-key");
   }
 
+  /** Before Kubernetes 1.34, parallel pods of a StatefulSet ignore its minReadySeconds. */
+  @Test
+  void the_pause_between_restarts_of_metaservers_delays_their_readiness() {
+    assertThat(template("--set", WITH_METASERVERS + "metaserver.minReadySeconds=77").ok().out())
+        .contains("initialDelaySeconds: 77")
+        .doesNotContain("minReadySeconds: 77");
+  }
+
   @Test
   void no_pod_opens_its_metrics_unless_a_value_says_so() {
     String closed = template("--set", WITH_METASERVERS).ok().out();

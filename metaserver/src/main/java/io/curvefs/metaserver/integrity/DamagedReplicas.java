@@ -104,6 +104,11 @@ public final class DamagedReplicas {
     if (isNews(group, problem)) {
       problems.put(
           group.value(), new Damage(problem, clock.millis(), !DamageMarker.isReadError(problem)));
+      if (DamageMarker.isLaggingLog(problem)) {
+        log.warn(
+            "the replica of group {} must catch up from the other members ({})", group, problem);
+        return;
+      }
       log.error(
           "the replica of group {} on this server is damaged ({}). 'curvefs cluster' shows what happens next; see 'Damaged data' in docs/operating/recover.md",
           group,
@@ -285,7 +290,12 @@ public final class DamagedReplicas {
    */
   public synchronized void onReplaced(RaftGroupId group) throws IOException {
     if (!contains(group)) {
+      String problem = marker(group).problem();
       marker(group).clear();
+      if (problem != null && DamageMarker.isLaggingLog(problem)) {
+        log.info("the replica of group {} is being copied again from the other members", group);
+        return;
+      }
       log.warn(
           "the damaged replica of group {} is being copied again from the other members. Its old files stay in {} for up to a week; check this disk",
           group,

@@ -373,6 +373,7 @@ public final class JRaftHost implements RaftHost {
       files =
           new ReplicaFiles(
               directory,
+              peer(name),
               store,
               new RaftGroupLogStorage(logStore, logNumber, metrics, watched, loggedOthers::set),
               new VerifiedSnapshotStorage(

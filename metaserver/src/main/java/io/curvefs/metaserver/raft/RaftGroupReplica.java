@@ -130,6 +130,11 @@ public interface RaftGroupReplica<O> extends AutoCloseable {
    * it again, on a later leader too, until the members are as desired. A leader that is to be
    * removed first transfers leadership, and the call must then be retried on the new leader.
    *
+   * <p>Invariant: <b>each change adds or removes one member</b>, so that every majority of the new
+   * members overlaps every majority of the old ones. During a change, JRaft confirms a read with
+   * only the new members, which could otherwise miss the writes of a leader that the old ones have
+   * elected.
+   *
    * @param added the Raft address to add, or null
    * @param removed the Raft address to remove, or null
    * @param stepDown transfers leadership to a member that is already caught up
@@ -151,17 +156,24 @@ public interface RaftGroupReplica<O> extends AutoCloseable {
                     .thenCompose(
                         done -> CompletableFuture.failedFuture(new NotLeaderException(null)));
               }
-              Set<HostPort> next = new LinkedHashSet<>(now);
+              Set<HostPort> grown = new LinkedHashSet<>(now);
               if (added != null) {
-                next.add(added);
+                grown.add(added);
               }
+              Set<HostPort> next = new LinkedHashSet<>(grown);
               if (removed != null && !isRemovingSelf) {
                 next.remove(removed);
               }
-              return next.equals(now)
-                  ? CompletableFuture.completedFuture(now)
-                  : changeMembers(next).thenApply(done -> Collections.unmodifiableSet(next));
+              return changeIfDifferent(now, grown)
+                  .thenCompose(done -> changeIfDifferent(grown, next));
             });
+  }
+
+  private CompletableFuture<Set<HostPort>> changeIfDifferent(
+      Set<HostPort> now, Set<HostPort> next) {
+    return next.equals(now)
+        ? CompletableFuture.completedFuture(Collections.unmodifiableSet(now))
+        : changeMembers(next).thenApply(done -> Collections.unmodifiableSet(next));
   }
 
   /**

@@ -2,11 +2,13 @@ package io.curvefs.metaserver.raft;
 
 import com.alipay.sofa.jraft.core.DefaultJRaftServiceFactory;
 import com.alipay.sofa.jraft.entity.LogEntry;
+import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.option.NodeOptions;
 import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.storage.LogStorage;
 import com.alipay.sofa.jraft.storage.RaftMetaStorage;
 import com.alipay.sofa.jraft.storage.SnapshotStorage;
+import io.curvefs.metaserver.store.DamageMarker;
 import io.curvefs.metaserver.store.DamagedDataException;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RocksDbFiles;
@@ -34,6 +36,7 @@ final class ReplicaFiles extends DefaultJRaftServiceFactory {
    */
   ReplicaFiles(
       Path directory,
+      PeerId self,
       ReplicaRowStore rows,
       RaftGroupLogStorage log,
       VerifiedSnapshotStorage snapshots)
@@ -48,9 +51,12 @@ final class ReplicaFiles extends DefaultJRaftServiceFactory {
     long last = Math.max(log.getLastLogIndex(), snapshotIndex);
     long applied = GroupStateMachine.storedIndex(rows);
     if (applied > last) {
+      // A leader applies what its followers have stored, even before its own log has it. An old
+      // copy of the log looks the same, so the replica must be copied again in either case.
+      boolean hasLed = last > 0 && new VoteFile(directory, true).getVotedFor().equals(self);
       throw new DamagedDataException(
-          "the rows in %s are at entry %d, but their Raft log ends at entry %d"
-              .formatted(directory, applied, last));
+          "the rows in %s are at entry %d, but their Raft log ends at entry %d%s"
+              .formatted(directory, applied, last, hasLed ? DamageMarker.LAGGING_LOG : ""));
     }
     if (log.getFirstLogIndex() > snapshotIndex + 1) {
       throw new DamagedDataException(

@@ -19,19 +19,32 @@ public record DamageMarker(Path directory) {
   private static final String FILE = "damaged";
   private static final Pattern ASIDE = Pattern.compile(FILE + "-\\d{1,18}");
 
-  /** The C library's text for EIO, which is all that RocksDB reports of it. */
-  private static final String READ_ERROR = "Input/output error";
+  /**
+   * The C library's texts for EIO, EBADMSG and EUCLEAN, which are all that RocksDB reports of them.
+   * With the last two, ext4 and XFS report their own damage. The launcher selects English.
+   */
+  private static final Pattern READ_ERROR =
+      Pattern.compile("Input/output error|Bad message|Structure needs cleaning");
+
+  /** Ends a problem that a sound disk can have too, although the replica needs the same repair. */
+  public static final String LAGGING_LOG =
+      ", as after the crash of a leader whose followers had committed the rest";
 
   /**
    * Whether a problem is only that the disk has failed a request, so that the files may be sound.
    */
   public static boolean isReadError(String problem) {
-    return problem.contains(READ_ERROR);
+    return READ_ERROR.matcher(problem).find();
   }
 
   /** Rewords a problem so that it is no {@linkplain #isReadError read error}, which could end. */
   public static String asPermanent(String problem) {
-    return problem.replace(READ_ERROR, "persistent read errors");
+    return READ_ERROR.matcher(problem).replaceAll("persistent read errors");
+  }
+
+  /** Whether a problem may be only a {@link #LAGGING_LOG}. */
+  public static boolean isLaggingLog(String problem) {
+    return problem.endsWith(LAGGING_LOG);
   }
 
   /** The contents that a repair has set aside, with their own marker. */

@@ -12,6 +12,7 @@ import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.store.DamageMarker;
 import io.curvefs.metaserver.store.DamagedDataException;
+import io.curvefs.metaserver.store.RocksDbFiles;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
@@ -28,6 +29,9 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.rocksdb.RocksDBException;
 
 class DamagedReplicasTest {
   private static final RaftGroupId GROUP = new RaftGroupId(1);
@@ -93,6 +97,25 @@ class DamagedReplicasTest {
       }
       return rows;
     }
+  }
+
+  /** The texts of EIO, and of EBADMSG and EUCLEAN, with which ext4 and XFS report damage. */
+  @ParameterizedTest
+  @CsvSource({
+    "Input/output error, true",
+    "Bad message, true",
+    "Structure needs cleaning, true",
+    "Too many open files, false"
+  })
+  void a_failed_read_is_damage_only_if_the_disk_has_caused_it(String text, boolean isDamage)
+      throws IOException {
+    DamagedReplicas damaged = openOneOfThree();
+    String problem = "While pread: 000012.sst: " + text;
+
+    assertThat(RocksDbFiles.isDamage(new RocksDBException(problem))).isEqualTo(isDamage);
+    damaged.add(GROUP, problem);
+    assertThat(damaged.isUnreadable(GROUP)).isEqualTo(isDamage);
+    assertThat(DamageMarker.isReadError(DamageMarker.asPermanent(problem))).isFalse();
   }
 
   @Test

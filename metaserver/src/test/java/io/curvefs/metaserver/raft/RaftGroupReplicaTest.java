@@ -2,6 +2,7 @@ package io.curvefs.metaserver.raft;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.Logger;
@@ -99,6 +100,39 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
   @AfterEach
   void stop() {
     servers.forEach(Server::stop);
+  }
+
+  /** Two followers can commit an entry that the leader's disk does not have yet. */
+  @Test
+  void rows_ahead_of_their_log_are_blamed_on_the_disk_only_at_a_follower() throws Exception {
+    List<HostPort> members = start(3);
+    Server leader = leader();
+    await(leader.propose(1));
+    List<Server> crashed =
+        List.of(leader, servers.stream().filter(other -> other != leader).findAny().orElseThrow());
+    for (Server server : crashed) {
+      awaitSum(server, 1);
+      Path copy = Files.createDirectory(directory.resolve(directoryName("short", server.address)));
+      for (Path file : LocalFiles.list(directory.resolve(directoryName("logs", server.address)))) {
+        Files.copy(file, copy.resolve(file.getFileName()));
+      }
+    }
+    await(leader.propose(2));
+    crashed.forEach(server -> awaitSum(server, 3));
+    crashed.forEach(server -> server.group.flushRows());
+    crashed.forEach(Server::stop);
+    servers.removeAll(crashed);
+
+    for (Server server : crashed) {
+      Path logs = directory.resolve(directoryName("logs", server.address));
+      LocalFiles.deleteTree(logs);
+      Files.move(directory.resolve(directoryName("short", server.address)), logs);
+      Throwable refusal = catchThrowable(() -> server.start(members));
+      server.host.close();
+      assertThat(refusal).hasMessageContaining("their Raft log ends");
+      assertThat(String.valueOf(refusal.getMessage()).contains("crash of a leader"))
+          .isEqualTo(server == leader);
+    }
   }
 
   @Test

@@ -430,6 +430,36 @@ public abstract class ReplicatedLogContract {
     }
   }
 
+  /** The other two could elect a leader and commit entries, which such a read would miss. */
+  @Test
+  void a_leader_and_a_replacement_alone_confirm_no_read() throws Exception {
+    settings = new RaftSettings(4000, 3600, 0, 50); // so that the leader does not step down first
+    start(3);
+    servers.get(0).group.campaign();
+    Server leader = leader();
+    await(leader.propose(1));
+    List<Server> others = servers.stream().filter(other -> other != leader).toList();
+    Server fourth = join();
+    others.forEach(Server::stop);
+    servers.removeAll(others);
+
+    CompletableFuture<Set<HostPort>> change =
+        leader.group.replaceMember(
+            fourth.address, others.get(0).address, () -> CompletableFuture.completedFuture(false));
+    List<CompletableFuture<?>> reads = new ArrayList<>();
+    while (!change.isDone()) {
+      reads.add(leader.group.readBarrier());
+      pause();
+    }
+
+    assertThat(change).isCompletedExceptionally();
+    assertThat(
+            reads.stream()
+                .filter(read -> read.isDone() && !read.isCompletedExceptionally())
+                .count())
+        .isZero();
+  }
+
   @Test
   void a_lone_server_gives_its_group_to_another_which_keeps_it() throws Exception {
     start(1);

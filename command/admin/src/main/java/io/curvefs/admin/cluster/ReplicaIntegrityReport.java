@@ -3,6 +3,7 @@ package io.curvefs.admin.cluster;
 import io.curvefs.admin.cluster.ReportedClusterStatus.MetaserverStatus;
 import io.curvefs.admin.support.DurationFormat;
 import io.curvefs.admin.support.JsonObject;
+import io.curvefs.metaserver.store.DamageMarker;
 import io.curvefs.proto.ReplicaIntegrity;
 import io.curvefs.proto.ReplicaRepair;
 import java.time.Duration;
@@ -76,7 +77,8 @@ public final class ReplicaIntegrityReport {
   }
 
   static String damage(int server, int group, String problem) {
-    return "the replica of group %d on server %d is damaged (%s)".formatted(group, server, problem);
+    String state = DamageMarker.isLaggingLog(problem) ? "must catch up" : "is damaged";
+    return "the replica of group %d on server %d %s (%s)".formatted(group, server, state, problem);
   }
 
   static String difference(int group, List<Integer> servers) {
@@ -91,16 +93,20 @@ public final class ReplicaIntegrityReport {
       List<ReplicaRepair> repairs = server.integrity().repairs();
       if (!repairs.isEmpty()) {
         ReplicaRepair last = repairs.get(repairs.size() - 1);
+        boolean isCatchUp =
+            repairs.stream().allMatch(one -> DamageMarker.isLaggingLog(one.getProblem()));
         lines.add(
-            "server %d repaired its damaged replica of group %d %s ago (%s)%s: check its disk"
+            "server %d %s of group %d %s ago (%s)%s: %s"
                 .formatted(
                     server.id(),
+                    isCatchUp ? "caught up with a new copy" : "repaired its damaged replica",
                     last.getGroup(),
                     age(Instant.ofEpochMilli(last.getMillis()), now),
                     last.getProblem(),
                     repairs.size() == 1
                         ? ""
-                        : ", and " + (repairs.size() - 1) + " more in the last seven days"));
+                        : ", and " + (repairs.size() - 1) + " more in the last seven days",
+                    isCatchUp ? "if it had crashed, its disk is not to blame" : "check its disk"));
       }
     }
     return lines;

@@ -6,6 +6,7 @@ import io.curvefs.admin.cluster.ReportedClusterStatus.InlineBacklog;
 import io.curvefs.admin.cluster.ReportedClusterStatus.MetaserverStatus;
 import io.curvefs.admin.cluster.ReportedClusterStatus.PeerConnectivity;
 import io.curvefs.admin.cluster.ReportedClusterStatus.ServerHealthState;
+import io.curvefs.metaserver.store.DamageMarker;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.GroupBalance;
@@ -485,6 +486,21 @@ class ClusterHealthReportTest {
         .containsExactly(
             "healthy; server 3 repaired its damaged replica of group 2 5m ago (bad checksum), and 1 more in the last seven days: check its disk");
     assertThat(json(2).get("repairs").toString()).contains("time=1970-01-01T02:41:40Z");
+  }
+
+  @Test
+  void the_new_copy_of_a_leader_whose_log_lagged_is_not_called_damage() {
+    ReplicaRepair repair =
+        ReplicaRepair.newBuilder().setProblem("ends" + DamageMarker.LAGGING_LOG).build();
+    up(1, 0, 1, 2);
+    up(2);
+    up(3, new ReportedIntegrity(List.of(), List.of(repair)));
+
+    assertThat(lines())
+        .singleElement()
+        .asString()
+        .contains("server 3 caught up")
+        .doesNotContain("damaged", "check its disk");
   }
 
   @Test
