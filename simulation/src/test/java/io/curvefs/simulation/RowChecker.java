@@ -29,7 +29,12 @@ final class RowChecker {
   void checkReclaimed() throws Exception {
     int fileSystem = scenario.fileSystem().getId();
     assertThat(isEmpty(RowKeys.pendingWrites(fileSystem))).as("no file is pending").isTrue();
-    scenario.await("the trash expires", () -> isEmpty(RowKeys.trashedTimes(fileSystem)));
+    scenario.await(
+        "the trash expires",
+        () ->
+            isEmpty(RowKeys.trashedTimes(fileSystem))
+                && isEmpty(RowKeys.trashDeadlines(fileSystem))
+                && isEmpty(RowKeys.trashUsages(fileSystem)));
     scenario.await("all orphans are deleted", () -> isEmpty(RowKeys.orphans()));
     checkConsistent();
   }

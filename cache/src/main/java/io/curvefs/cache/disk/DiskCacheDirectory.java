@@ -653,6 +653,10 @@ final class DiskCacheDirectory implements AutoCloseable {
     return index.bytes();
   }
 
+  long pinnedBytes() {
+    return index.pinnedBytes();
+  }
+
   long evictableBytesOn(long disk) {
     return disk == device && isWritable() ? Math.max(0, index.bytes() - index.heldBytes()) : 0;
   }

@@ -109,6 +109,9 @@ final class DiskCacheIndex {
   private long heldBytes;
 
   @GuardedBy("this")
+  private long pinnedBytes;
+
+  @GuardedBy("this")
   private int heldFiles;
 
   @GuardedBy("this")
@@ -490,6 +493,9 @@ final class DiskCacheIndex {
       was.removed = true;
       was.unlink();
       bytes -= chargedBytes(id);
+      if (was.pinned) {
+        pinnedBytes -= chargedBytes(id);
+      }
       if (was.isHeld()) {
         addHeld(id, -1);
       }
@@ -514,6 +520,7 @@ final class DiskCacheIndex {
     policy.clear();
     bytes = 0;
     heldBytes = 0;
+    pinnedBytes = 0;
     heldFiles = 0;
   }
 
@@ -541,9 +548,10 @@ final class DiskCacheIndex {
   synchronized void markPinned(DiskCacheEntryId id) {
     applyAccesses();
     DiskIndexEntry known = find(id);
-    if (known != null) {
+    if (known != null && !known.pinned) {
       takeFromQueue(known);
       known.pinned = true;
+      pinnedBytes += chargedBytes(id);
     }
   }
 
@@ -559,6 +567,7 @@ final class DiskCacheIndex {
       return false;
     }
     known.pinned = false;
+    pinnedBytes -= chargedBytes(id);
     if (!known.isHeld()) {
       addHeld(id, -1);
       if (!known.deleting) {
@@ -755,6 +764,10 @@ final class DiskCacheIndex {
   synchronized long lastUseMillis() {
     applyAccesses();
     return TimeUnit.MINUTES.toMillis(lastUseMinute);
+  }
+
+  synchronized long pinnedBytes() {
+    return pinnedBytes;
   }
 
   synchronized long heldBytes() {

@@ -530,6 +530,11 @@ public final class DiskTier implements AutoCloseable {
     return sum(store -> store.isWritable() ? store.limits.lastKnownRoom() : 0);
   }
 
+  /** Returns the size of the pinned data that this process knows of, without any I/O. */
+  public long pinnedBytes() {
+    return sum(DiskCacheDirectory::pinnedBytes);
+  }
+
   /** Returns the bytes on a device that are neither held nor pinned, without any I/O. */
   public long evictableBytesOn(long device) {
     return sum(store -> store.evictableBytesOn(device));

@@ -141,9 +141,11 @@ class HoldsTest {
     assertThat(tier.statistics().evictions()).isPositive();
     assertThat(fixture.reads(tier, small(0))).isTrue();
     assertThat(fixture.reads(tier, small(1))).isTrue();
+    assertThat(tier.pinnedBytes()).isEqualTo(2 * 4096);
     assertThat(tier.evict(small(0))).isTrue();
     assertThat(tier.evict(small(0))).isFalse();
     assertThat(tier.capacity().bytesHeld()).isEqualTo(4096);
+    assertThat(tier.pinnedBytes()).isEqualTo(4096);
     assertThat(fixture.reads(tier, small(0))).isFalse();
   }
 
@@ -164,6 +166,7 @@ class HoldsTest {
 
     assertThat(tier.unpinAll()).isEqualTo(5 * 1000);
     assertThat(tier.unpinAll()).isZero();
+    assertThat(tier.pinnedBytes()).isZero();
     assertThat(tier.capacity().bytesHeld()).isEqualTo(4096);
     for (int i = 10; i < 15; i++) {
       fixture.warm(tier, small(i), SECOND);

@@ -1,7 +1,6 @@
 package io.curvefs.cli.check;
 
 import io.curvefs.admin.check.LeakedObjectSweep;
-import io.curvefs.admin.check.ObjectCount;
 import io.curvefs.admin.inspect.SessionlessFileSystemReader;
 import io.curvefs.admin.inspect.UncachedMetadataReader;
 import io.curvefs.admin.sort.SortSpace;
@@ -18,6 +17,7 @@ import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.objectstore.JournalClaimMarker;
 import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.slice.ObjectCount;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;

@@ -57,7 +57,7 @@ record CloneTotals(Map<String, Long> counts) {
     if (count(CloneCounts.IMPORTED_FILES) > 0) {
       System.err.printf(
           "curvefs: %d cloned files share imported data, and become unreadable if their source"
-              + " objects are deleted or replaced: an administrator can copy the data with"
+              + " objects are deleted or replaced: their owner can copy the data with"
               + " 'curvefs compact --materialize DST'%n",
           count(CloneCounts.IMPORTED_FILES));
     }

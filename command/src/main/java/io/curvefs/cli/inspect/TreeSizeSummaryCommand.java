@@ -31,7 +31,7 @@ import picocli.CommandLine.Parameters;
       "Show the size and file count of a tree by subdirectory or user, largest first.",
       "With a token, queries the metaservers, so no mount is needed. Without one, counts what you"
           + " may list in a mount, and exits with status 1 if a directory is unreadable.",
-      "A file with several hard links counts once; the trash is not counted."
+      "A file with several hard links counts once. With --by user, a second table shows the trash."
     })
 public final class TreeSizeSummaryCommand extends PathArgumentCommand {
   private static final int DEPTH_MAX = 100;
@@ -68,6 +68,7 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
   private final TreeUsage total = new TreeUsage("");
   private final ProgressLine bars = new ProgressLine();
   private long unreadable;
+  private TrashSummary trash = TrashSummary.NONE;
 
   /** The first of the unreadable directories. */
   private final List<String> unreadablePaths = new ArrayList<>();
@@ -92,6 +93,9 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
     try (bars) {
       if (mounted != null && lacksToken(mounted.mount())) {
         scanInMount(mounted.path());
+        if (showsTrash()) {
+          trash = TrashSummary.inMount(mounted.path());
+        }
       } else {
         scanWithToken();
       }
@@ -102,16 +106,22 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
       described.putAll(isByUser() ? report.usersToJson() : report.directoriesToJson());
       JsonOutput.print(
           described
+              .withIf(showsTrash(), "trash_users", trash.toJson(shownMax))
               .with("unreadable_directories", unreadable)
               .with("unreadable_paths", unreadablePaths));
     } else {
       System.out.print(isByUser() ? report.usersTable() : report.directoriesTable());
+      System.out.print(trash.text(shownMax));
     }
     return unreadable == 0 ? 0 : 1;
   }
 
   private boolean isByUser() {
     return by.equalsIgnoreCase("user");
+  }
+
+  private boolean showsTrash() {
+    return isByUser();
   }
 
   private void add(UsageRecord record) {
@@ -131,6 +141,9 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
           new UncachedMetadataReader(new SessionlessFileSystemReader(client, fileSystem()));
       new UsageScan(reads, JobCaller.ROOT, this::add)
           .run(find(reads, path), bars::showTask, JobReservation.unlimited());
+      if (showsTrash()) {
+        trash = TrashSummary.withToken(this, reads, find(reads, path));
+      }
     } catch (ErrorCodeException e) {
       throw suggestPathForm(e, "summary PATH");
     }

@@ -130,8 +130,12 @@ public final class SnapshotCreateCommand extends JobReport implements Callable<I
           "warning: "
               + count(SnapshotCounts.UNVERSIONED)
               + " files were imported without object versions, and become unreadable if their"
-              + " source objects change: an administrator can copy their data with 'curvefs compact"
-              + " --materialize'");
+              + " source objects change: their owner can copy the data with 'curvefs compact"
+              + " --materialize "
+              + FileNameCodec.of(source.snapshots())
+              + "/"
+              + name
+              + "'");
     }
     if (count(SnapshotCounts.LISTED) > 0) {
       warn(

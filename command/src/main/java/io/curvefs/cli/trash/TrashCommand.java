@@ -1,11 +1,9 @@
 package io.curvefs.cli.trash;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.admin.support.DurationFormat;
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.admin.support.TimeFormat;
-import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.support.PointInTime;
 import io.curvefs.cli.terminal.ProgressLine;
@@ -15,11 +13,9 @@ import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
-import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.client.trash.TrashEntry;
 import io.curvefs.client.trash.TrashPathFinder;
 import io.curvefs.client.trash.TrashScope;
 import io.curvefs.client.trash.TrashTotals;
@@ -62,7 +58,8 @@ import picocli.CommandLine.Parameters;
     subcommands = {
       TrashCommand.ListTrashCommand.class,
       TrashCommand.RestoreTrashCommand.class,
-      TrashCommand.EmptyTrashCommand.class
+      EmptyTrashCommand.class,
+      TrashRetentionCommand.class
     })
 public final class TrashCommand {
   private TrashCommand() {}
@@ -72,13 +69,13 @@ public final class TrashCommand {
         new NamespaceClient(meta, MetaOptions.DEFAULTS), meta, TrashScope.ALL);
   }
 
-  private static String formatTotals(TrashTotals totals) {
+  static String formatTotals(TrashTotals totals) {
     return "%d files (%s) and %d directories"
         .formatted(totals.files(), ByteSize.text(totals.bytes()), totals.directories());
   }
 
   /** Connects with a token. If there is none, the error names the form that needs none. */
-  private static MetaClient connect(MetaServerRequestCommand command, String name, String verb)
+  static MetaClient connect(MetaServerRequestCommand command, String name, String verb)
       throws IOException {
     try {
       return command.connect(name, "curvefs trash " + verb);
@@ -93,8 +90,8 @@ public final class TrashCommand {
       description = {
         "List deleted entries at or below a path: when and by whom they were deleted, their"
             + " expiry and size.",
-        "With a path in a mount, no token is needed: you see what you deleted, and root sees"
-            + " everything.",
+        "With a path in a mount, no token is needed: you see what you deleted or owned, and"
+            + " root sees everything.",
         "A deleted directory's size includes everything deleted inside it; list its path"
             + " to see those entries."
       })
@@ -375,59 +372,6 @@ public final class TrashCommand {
           ? "already exists: use --to DIR to restore the deleted one into another directory"
           : "cannot be restored: its directory was deleted too, or its retention period has"
               + " expired; restore that directory first, or choose another with --to DIR";
-    }
-  }
-
-  @Command(name = "empty", description = "Permanently delete the trash at or below a path.")
-  static final class EmptyTrashCommand extends FileSystemArgumentCommand {
-    @Parameters(
-        index = "1",
-        arity = "0..1",
-        paramLabel = "PATH",
-        defaultValue = "/",
-        description = "Path within the file system. Default: ${DEFAULT-VALUE}")
-    private String path;
-
-    @Option(
-        names = "--older-than",
-        paramLabel = "TIME",
-        description = "Only entries deleted longer ago than this, such as 12h or 7d.")
-    private @Nullable String olderThan;
-
-    @Option(
-        names = "--force",
-        description =
-            "Also entries that are kept because write-back data is not uploaded or is lost.")
-    private boolean force;
-
-    @Override
-    public Integer call() throws IOException {
-      long age = olderThan == null ? 0 : 1000L * DurationFormat.seconds("--older-than", olderThan);
-      TrashTotals kept;
-      try (MetaClient meta = connect(name, "curvefs trash empty")) {
-        TrashPathFinder tree = tree(meta);
-        TrashClient trash = new TrashClient(meta);
-        long until = olderThan == null ? Long.MAX_VALUE : Instant.now().toEpochMilli() - age;
-        TrashPurger emptier = new TrashPurger(trash, until, force);
-        TrashPathFinder.SameNameVisitor purge =
-            same -> {
-              for (TrashEntry removed : same) {
-                tree.visitRecursively(removed, emptier::add);
-              }
-            };
-        purge.visit(tree.at(FileNameCodec.byteString(path)));
-        tree.visitBelow(FileNameCodec.byteString(path), purge);
-        System.out.println("permanently deleted: " + formatTotals(emptier.finish()));
-        kept = emptier.held();
-      }
-      if (!kept.equals(TrashTotals.NONE)) {
-        System.out.printf(
-            "kept: %s, which may be the last complete checkpoints, because write-back data is not"
-                + " uploaded or is lost; 'curvefs writeback status DIR' shows it, and --force"
-                + " deletes them%n",
-            formatTotals(kept));
-      }
-      return 0;
     }
   }
 }

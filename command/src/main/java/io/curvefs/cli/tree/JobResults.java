@@ -31,7 +31,11 @@ public final class JobResults<T> extends JobReport {
 
   /** Runs a job on the inode at a path, which may be a symbolic link. */
   public void query(Path path, TreeRequest.Builder request) throws IOException {
-    complete(TreeJobHandle.startWithoutFollowing(path, request.setThreads(1).build()), path);
+    query(path, request, 1);
+  }
+
+  public void query(Path path, TreeRequest.Builder request, int threads) throws IOException {
+    complete(TreeJobHandle.startWithoutFollowing(path, request.setThreads(threads).build()), path);
   }
 
   @Override

@@ -181,6 +181,12 @@ public record MountedTrash(Path top, Path directory, TrashSelection selection) {
     requireSuccess(report.run(TreeJobHandle.start(top, request.build())));
   }
 
+  /** Empties the trash at the paths, which must fit in one request. */
+  public void empty(JobReport report) throws IOException {
+    TreeRequest.Builder request = TreeRequest.newBuilder().setThreads(1).setEmptyTrash(selection);
+    requireSuccess(report.run(TreeJobHandle.start(top, request.build())));
+  }
+
   private void requireSuccess(TreeStatus last) throws IOException {
     if (last.hasFailure()) {
       throw new IOException(

@@ -5,20 +5,28 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.admin.inspect.UncachedMetadataReader;
 import io.curvefs.admin.sort.SortSpace;
 import io.curvefs.cli.inspect.InspectionFixture;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.testing.ImportedDataset;
 import io.curvefs.client.testing.LocalCluster;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.client.tree.compact.CompactionStorage;
+import io.curvefs.client.tree.compact.MaterializeJob;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.SliceId;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.s3.SourceBuckets;
 import io.curvefs.objectstore.testing.LoggedS3Request;
 import io.curvefs.objectstore.testing.MemoryObject;
 import io.curvefs.objectstore.testing.S3ErrorResponse;
+import io.curvefs.proto.CompactionReport;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportRecord;
+import io.curvefs.proto.MaterializeTree;
+import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.ShareChunks;
 import io.curvefs.proto.SnapshotMark;
 import io.curvefs.slice.ChunkLayout;
@@ -28,6 +36,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
@@ -402,5 +411,39 @@ class ImportedFileMaintenanceTest extends InspectionFixture {
   private static List<String> entries(Path dump) throws IOException {
     List<String> lines = Files.readAllLines(dump);
     return lines.subList(1, lines.size() - 1);
+  }
+
+  @Test
+  void a_user_materializes_only_their_own_files_that_they_can_reach() throws IOException {
+    byte[] content = random(1, 1000);
+    InodeId original = imported("a", content);
+    InodeId home = directory(root, "home");
+    InodeId own = cloneTo(original, home, "own");
+    InodeId closed = directory(home, "closed");
+    InodeId hidden = cloneTo(original, closed, "hidden");
+    InodeId foreign = cloneTo(original, home, "foreign");
+    InodeId fragmented = write(home, "fragmented", random(2, 10_000));
+    overwrite(fragmented, 10, random(3, 10));
+    mount.namespace.setAttributes(SetAttributes.newBuilder().setInode(foreign.value()).setUid(5));
+    mount.namespace.setAttributes(
+        SetAttributes.newBuilder().setInode(closed.value()).setUid(5).setMode(0700));
+    TreeJobContext job = new TreeJobContext(new JobCaller(1000, 1000, Set.of(), 0, true), home, 4);
+
+    try (SourceBuckets sources = reads.openSources()) {
+      CompactionStorage storage =
+          new CompactionStorage(
+              store,
+              sources::read,
+              session -> new SliceId(mount.data.sliceUploader().reserveSliceIds(1)));
+      job.run(new MaterializeJob(vfs.trees(), storage, MaterializeTree.getDefaultInstance()));
+    }
+
+    CompactionReport report = CompactionReport.parseFrom(job.status().getSkipped(0).getResult());
+    assertThat(report.getRewrittenChunks()).isOne();
+    assertThat(report.getFilesOfOthers()).isOne();
+    assertThat(report.getUnreadableDirectories()).isOne();
+    assertThat(List.of(keysOf(hidden), keysOf(foreign))).allMatch(List::isEmpty);
+    dataset.objects.delete("set/a");
+    assertThat(read(own)).isEqualTo(content);
   }
 }

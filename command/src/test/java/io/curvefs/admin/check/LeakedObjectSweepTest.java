@@ -45,6 +45,7 @@ import io.curvefs.proto.Session;
 import io.curvefs.proto.Slice;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.FormatVersion;
+import io.curvefs.slice.ObjectCount;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
 import java.nio.ByteBuffer;

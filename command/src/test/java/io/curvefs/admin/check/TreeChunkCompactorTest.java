@@ -3,16 +3,20 @@ package io.curvefs.admin.check;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.admin.check.TreeChunkCompactor.ChunkOutcome;
 import io.curvefs.cli.inspect.InspectionFixture;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.client.tree.compact.CompactionStorage;
+import io.curvefs.client.tree.compact.TreeChunkCompactor;
 import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.s3.SourceBuckets;
+import io.curvefs.proto.CompactionReport;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReplaceExtents;
@@ -52,7 +56,7 @@ class TreeChunkCompactorTest extends InspectionFixture {
   }
 
   /** Does something when the chunks were read and before they are replaced. */
-  private TreeChunkCompactor compactWhile(InodeId file, Condition meanwhile) throws IOException {
+  private CompactionReport compactWhile(InodeId file, Condition meanwhile) throws IOException {
     ObjectStore interrupted =
         (ObjectStore)
             Proxy.newProxyInstance(
@@ -65,17 +69,17 @@ class TreeChunkCompactorTest extends InspectionFixture {
                 });
     try (MetaClient meta = cluster.connect(fileSystem);
         SourceBuckets sources = reads.openSources()) {
+      TreeJobContext job = new TreeJobContext(JobCaller.ROOT, file, 1);
       TreeChunkCompactor work =
           new TreeChunkCompactor(
+              job,
               reads,
-              interrupted,
-              sources,
+              CompactionStorage.ofCommand(interrupted, sources),
               new NamespaceClient(meta, MetaOptions.DEFAULTS),
               meta,
-              new TreeChunkCompactor.CompactionOptions(false, false),
+              new TreeChunkCompactor.CompactionOptions(true, false, false),
               TaskProgressListener.NONE);
-      work.run(reads.inode(file));
-      return work;
+      return work.run(reads.inode(file));
     }
   }
 
@@ -119,20 +123,20 @@ class TreeChunkCompactorTest extends InspectionFixture {
     vfs.handles().release(handle);
     Inode before = reads.inode(file);
 
-    assertThat(compactWhile(file, () -> true).chunks(ChunkOutcome.REWRITTEN)).isOne();
+    assertThat(compactWhile(file, () -> true).getRewrittenChunks()).isOne();
 
     assertThat(reads.chunks(file, 0, 1).get(0).getChunk().getExtentsCount()).isOne();
     assertThat(reads.inode(file))
         .isEqualTo(before.toBuilder().setAllocated(content.length).build());
     assertThat(Arrays.mismatch(read(file), content)).isEqualTo(-1);
-    assertThat(compactWhile(file, () -> true).chunks(ChunkOutcome.COMPACT)).isOne();
+    assertThat(compactWhile(file, () -> true).getCompactChunks()).isOne();
   }
 
   @Test
   void what_is_written_meanwhile_stays_on_top_and_gc_meanwhile_takes_nothing() throws IOException {
     InodeId file = inPieces(root, "file");
 
-    TreeChunkCompactor work =
+    CompactionReport work =
         compactWhile(
             file,
             () -> {
@@ -145,7 +149,7 @@ class TreeChunkCompactorTest extends InspectionFixture {
                   == 1;
             });
 
-    assertThat(work.chunks(ChunkOutcome.REWRITTEN)).isEqualTo(1);
+    assertThat(work.getRewrittenChunks()).isEqualTo(1);
     assertThat(keysOf(file)).hasSize(2);
     assertThat(read(file)).isEqualTo(content);
   }
@@ -154,7 +158,7 @@ class TreeChunkCompactorTest extends InspectionFixture {
   void a_file_that_is_cut_meanwhile_stays_cut_and_the_copy_goes() throws IOException {
     InodeId file = inPieces(root, "file");
 
-    TreeChunkCompactor work =
+    CompactionReport work =
         compactWhile(
             file,
             () ->
@@ -163,7 +167,7 @@ class TreeChunkCompactorTest extends InspectionFixture {
                         .length()
                     == 2000);
 
-    assertThat(work.chunks(ChunkOutcome.CHANGED)).isEqualTo(1);
+    assertThat(work.getChangedChunks()).isEqualTo(1);
     assertThat(read(file)).isEqualTo(Arrays.copyOf(content, 2000));
     awaitThat(() -> Set.copyOf(stored()).equals(Set.copyOf(keysOf(file))));
   }
@@ -193,13 +197,13 @@ class TreeChunkCompactorTest extends InspectionFixture {
     List<String> old = keysOf(file);
 
     for (InodeId directory : directories) {
-      assertThat(compactWhile(file, () -> true).chunks(ChunkOutcome.SHARED)).isEqualTo(1);
+      assertThat(compactWhile(file, () -> true).getSharedChunks()).isEqualTo(1);
       removeForGood(directory, "clone");
     }
 
     assertThat(curvefs("compact", fileSystem, "--dry-run").out()).contains("1 chunks would be");
     assertThat(keysOf(file)).isEqualTo(old);
-    assertThat(compactWhile(file, () -> true).chunks(ChunkOutcome.REWRITTEN)).isEqualTo(1);
+    assertThat(compactWhile(file, () -> true).getRewrittenChunks()).isEqualTo(1);
     awaitThat(() -> Set.copyOf(stored()).equals(Set.copyOf(keysOf(file))));
     assertThat(read(file)).isEqualTo(content);
   }
@@ -215,7 +219,7 @@ class TreeChunkCompactorTest extends InspectionFixture {
     awaitThat(() -> reads.chunks(file, 0, 1).get(0).getChunk().getExtentsCount() == 1);
     change(file, 10, 10);
 
-    assertThat(compactWhile(file, () -> true).chunks(ChunkOutcome.REWRITTEN)).isEqualTo(1);
+    assertThat(compactWhile(file, () -> true).getRewrittenChunks()).isEqualTo(1);
 
     awaitThat(() -> stored().size() == Set.copyOf(old).size() + 1);
     assertThat(read(file)).isEqualTo(content);

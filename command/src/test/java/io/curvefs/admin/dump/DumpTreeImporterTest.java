@@ -121,7 +121,7 @@ class DumpTreeImporterTest extends InspectionFixture {
   @Test
   void what_was_removed_during_an_upload_returns_to_the_trash() throws IOException {
     Inode.Builder top = inode(FileType.DIRECTORY);
-    top.getExtrasBuilder().setWriteback(true);
+    top.getExtrasBuilder().setWriteback(true).setTrashSeconds(600);
     add("/", top);
     Inode.Builder lost = inode(FileType.REGULAR);
     lost.addPendingBuilder().setLength(4096);
@@ -144,7 +144,7 @@ class DumpTreeImporterTest extends InspectionFixture {
     assertThat(withoutTimesOfRemovals("again"))
         .isEqualTo(withoutTimesOfRemovals("loaded"))
         .anyMatch(line -> line.contains("\"removed\":{\"uid\":5,\"host\":\"gpu7\",\"job\":\"42\"}"))
-        .anyMatch(line -> line.contains("\"writeback\":true"));
+        .anyMatch(line -> line.contains("\"writeback\":true,\"trash_seconds\":600"));
     DumpHeader header = CheckedDump.ofFile("it", directory.resolve("again"), inodes -> {}).header();
     assertThat(header.writebackRetentionSeconds()).isEqualTo(3 * 86_400);
     assertThat(curvefs("trash", "list", fileSystem).out()).contains("/last", "/step-1", "/z");

@@ -213,6 +213,34 @@ class InfoAndSummaryTest extends InspectionFixture {
   }
 
   @Test
+  void a_summary_by_user_and_the_status_show_the_trash_of_each_owner() throws IOException {
+    useTrash();
+    InodeId home = directory(root, "home");
+    overwrite(make(7, home, "a", FileType.REGULAR, 0644), 0, random(1, 5));
+    overwrite(make(8, root, "b", FileType.REGULAR, 0644), 0, random(1, 50));
+    assertThat(curvefs("summary", fileSystem, "--by", "user").out()).doesNotContain("TRASH");
+    vfs.entries().unlink(home, name("a"));
+    vfs.entries().unlink(root, name("b"));
+
+    assertThat(trashUsers("/")).containsExactly("8: 50", "7: 5");
+    assertThat(trashUsers("/home")).containsExactly("7: 5");
+    assertThat(curvefs("summary", fileSystem, "--by", "user").out()).contains("TRASH", "55 B");
+    assertThat(curvefs("status").out()).contains("uid 8 has 50 B, uid 7 has 5 B");
+
+    assertThat(curvefs("trash", "empty", fileSystem, "/b").out()).contains("the space returns");
+    assertThat(trashUsers("/")).containsExactly("7: 5");
+  }
+
+  private List<String> trashUsers(String path) {
+    return curvefs("summary", fileSystem, path, "--by", "user", "--json")
+        .json()
+        .get("trash_users")
+        .valueStream()
+        .map(user -> user.get("uid").asLong() + ": " + user.get("trash_bytes").asLong())
+        .toList();
+  }
+
+  @Test
   void info_in_the_mount_does_not_search_for_hard_links() throws IOException {
     InodeId file = write(root, "file", new byte[0]);
     mount.namespace.mutator().link(file, root, name("other-link"));

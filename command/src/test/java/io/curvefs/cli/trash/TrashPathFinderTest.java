@@ -16,6 +16,7 @@ import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.testing.LocalVolumeMount;
 import io.curvefs.client.trash.TrashEntry;
 import io.curvefs.client.trash.TrashPathFinder;
+import io.curvefs.client.trash.TrashPurger;
 import io.curvefs.client.trash.TrashRestorer;
 import io.curvefs.client.trash.TrashScope;
 import io.curvefs.client.trash.TrashTotals;

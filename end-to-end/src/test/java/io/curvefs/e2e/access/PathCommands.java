@@ -83,6 +83,9 @@ final class PathCommands {
           privileged("warmup evict {tree}"),
           privileged("bench {tree} --big-file-size 1M --small-files 1 --threads 1 --rounds 1"),
           privileged("compact {tree}"),
+          row("compact {tree} --materialize --dry-run", "du {tree}").on(MIXED),
+          row("trash retention {directory}", "stat {directory}").on(TEAM),
+          row("trash retention {directory} 1h", "chmod u+r {directory}").on(TEAM),
           privileged("upgrade {mount}"),
           privileged("umount {mount}"),
           privileged("import {objects}/closed/ {tree}/closed"),
@@ -115,6 +118,8 @@ final class PathCommands {
               .after(
                   cell ->
                       cell.asUser("touch {scratch}/own; rm {scratch}/own", "touch {scratch}/own")),
+          row("trash empty {scratch}", "test -x {scratch} && ! findmnt -O ro -T {scratch}")
+              .on(MIXED),
           row("remove {tree}", "rm -rf {tree}"));
 
   static final List<Row> ROWS = Stream.concat(READING.stream(), WRITING.stream()).toList();
@@ -127,7 +132,7 @@ final class PathCommands {
           fs create, fs list, fs info, fs set, fs delete, fs backup, fs release-held,
           volume list, volume add, volume expand, volume set, volume usage, volume defrag,
           volume fence,
-          trash empty, quota set, quota list, quota remove, quota check, source list, source set, source remove,
+          quota set, quota list, quota remove, quota check, source list, source set, source remove,
           cluster, cluster check, cluster check-upgrade,
           cluster enable-auth, cluster rebuild, cluster replace, cluster remove, cluster rotate-key,
           cluster token create, cluster token list, cluster token revoke, cluster format-version,

@@ -111,7 +111,11 @@ class CacheAndMonitoringSmokeTest {
     assertThat(percentOnDisk(file)).isEqualTo(100);
     assertThat(getsToRead(file)).isZero();
 
+    assertThat(curvefs("warmup", "list", reader.root()).ok().out())
+        .containsPattern("pinned 1.0 MiB at .*/warmed");
+
     assertThat(curvefs("warmup", "unpin", reader.root()).ok().out()).contains("1.0 MiB unpinned");
+    assertThat(curvefs("warmup", "list", reader.root()).ok().out()).doesNotContain("pinned");
     curvefs("warmup", "evict", file).ok();
     assertThat(getsToRead(file)).isPositive();
   }

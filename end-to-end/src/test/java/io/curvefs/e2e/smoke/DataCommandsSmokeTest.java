@@ -207,6 +207,22 @@ class DataCommandsSmokeTest {
     assertThat(pathsInTrash()).doesNotContain("/trashed");
   }
 
+  @Test
+  @Covers("trash retention")
+  void a_directory_without_retention_keeps_no_files_that_another_mount_deletes()
+      throws IOException {
+    Path tree = createTree(one.path("brief"));
+    assertThat(contents("brief")).isEqualTo(TREE);
+
+    curvefs("trash", "retention", tree, "off").ok();
+    Shell.run("rm", other.path("brief/sub/b")).ok();
+
+    JsonNode below = json(curvefs("trash", "retention", other.path("brief/sub"), "--json"));
+    assertThat(below.get("trash_seconds").asInt()).isZero();
+    assertThat(below.get("inherited").asBoolean()).isTrue();
+    Await.until("the purge", TIMEOUT, () -> !pathsInTrash().contains("/brief/sub/b"));
+  }
+
   private static List<String> pathsInTrash() {
     return json(cluster.trash("list", one.fileSystem(), "--json")).findValuesAsString("path");
   }

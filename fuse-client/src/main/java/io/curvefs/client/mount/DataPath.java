@@ -1,10 +1,12 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.client.file.FileIoProvider;
+import io.curvefs.client.tree.compact.CompactionStorage;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /** The storage back end through which a mount reads and writes file data. */
 interface DataPath extends AutoCloseable {
@@ -28,6 +30,11 @@ interface DataPath extends AutoCloseable {
   }
 
   MountCaches caches();
+
+  /** Returns null on volumes. */
+  default @Nullable CompactionStorage compactionStorage() {
+    return null;
+  }
 
   /**
    * Drops the caches.

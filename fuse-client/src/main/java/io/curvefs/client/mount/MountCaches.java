@@ -154,6 +154,7 @@ final class MountCaches implements AutoCloseable {
           .setDiskId(diskId)
           .setDiskBytes(local.bytes())
           .setDiskBytesMax(disk.lastKnownBytesMax())
+          .setDiskPinnedBytes(disk.pinnedBytes())
           .setDiskHits(local.hits())
           .setDiskMisses(local.misses());
     }

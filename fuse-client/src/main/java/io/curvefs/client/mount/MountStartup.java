@@ -367,7 +367,9 @@ public final class MountStartup {
     }
     resources.add(vfs.reads()::closeUnopened);
     resources.add(vfs.locks());
-    resources.add(trees).serve(vfs, options.sourcePolicy(), mounts, warmup::newSubmitJob);
+    resources
+        .add(trees)
+        .serve(vfs, options.sourcePolicy(), mounts, warmup::newSubmitJob, path.compactionStorage());
     vfs.setOpenListener(warmup);
     return new VfsLayer(vfs, root, warmup, jobs, mounts);
   }

@@ -252,7 +252,10 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
       if (!query.hasList() && !query.hasStatus()) {
         authorizer.requireWarmups(caller, inode);
       }
-      return view(open(), caller, inode).answer(query);
+      WarmupReply reply = view(open(), caller, inode).answer(query);
+      return query.hasList()
+          ? reply.toBuilder().setPinnedBytes(caches.report().getDiskPinnedBytes()).build()
+          : reply;
     } catch (IOException | IllegalArgumentException e) {
       return WarmupReply.newBuilder().setRefusal(String.valueOf(e.getMessage())).build();
     }

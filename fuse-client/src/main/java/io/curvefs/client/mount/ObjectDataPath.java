@@ -16,6 +16,8 @@ import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.mount.options.MemoryBudget;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.state.MountState;
+import io.curvefs.client.tree.compact.CompactionStorage;
+import io.curvefs.id.SliceId;
 import io.curvefs.objectstore.JournalClaimingObjectStore;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
@@ -63,6 +65,7 @@ final class ObjectDataPath implements DataPath {
   private final ObjectStore objects;
   private final SiteReplicaReader replica;
   private final BucketBlockLoader bucket;
+  private final SourceBuckets sources;
   private final boolean hasVolatileJournal;
   private final List<String> journalWarnings;
   private final MountCaches caches;
@@ -121,17 +124,14 @@ final class ObjectDataPath implements DataPath {
                   new JournalClaimingObjectStore(
                       store, uuid.toString(), journals.names(), journals::isDrained));
       this.bucket = opened(new BucketBlockLoader(namespace, meta, objects, meta.clock()));
+      this.sources =
+          opened(
+              new SourceBuckets(
+                  this.fileSystem, limits(options), store.metrics(), options.sourcePolicy()));
       CacheMissBlockLoader source =
           store.throttleImports(
               new ImportedBlockLoader(
-                  meta,
-                  opened(
-                      new SourceBuckets(
-                          this.fileSystem,
-                          limits(options),
-                          store.metrics(),
-                          options.sourcePolicy())),
-                  journals == null ? bucket : Writeback.source(journals, bucket)));
+                  meta, sources, journals == null ? bucket : Writeback.source(journals, bucket)));
       this.caches = opened(new MountCaches(namespace, meta, options, budget, pool, source));
       if (journals != null) {
         opened(journals); // closed after its writers, and before the cache, whose threads read it
@@ -199,6 +199,12 @@ final class ObjectDataPath implements DataPath {
   @Override
   public MountCaches caches() {
     return caches;
+  }
+
+  @Override
+  public CompactionStorage compactionStorage() {
+    return new CompactionStorage(
+        objects, sources::read, session -> new SliceId(data.sliceUploader().reserveSliceIds(1)));
   }
 
   @Override

@@ -105,16 +105,28 @@ final class TrashExpiry {
     }
     long now = clock.earliestMillis();
     long until = now - 1000L * fileSystem.getTrashSeconds();
-    QueueScanner.QueuePage oldest =
-        queues.next(
-            group.id(), group.rows(), RowKeys.trashedTimes(fileSystem.getId()), INODES_PER_STEP);
+    int id = fileSystem.getId();
+    boolean more = expire(group, leadership, fileSystem, RowKeys.trashedTimes(id), until, now);
+    return expire(group, leadership, fileSystem, RowKeys.trashDeadlines(id), now, now) || more;
+  }
+
+  /** Purges the items of an index whose time in that index is {@code until} or earlier. */
+  private boolean expire(
+      MetadataRaftGroup group,
+      LeaderState leadership,
+      FileSystem fileSystem,
+      byte[] index,
+      long until,
+      long now)
+      throws ErrorCodeException {
+    QueueScanner.QueuePage oldest = queues.next(group.id(), group.rows(), index, INODES_PER_STEP);
     EmptyTrash.Builder empty = EmptyTrash.newBuilder();
     int skipped = 0;
     for (RowView.Row row : oldest.rows()) {
-      long removed = RowKeys.timeOfTrashed(row.key());
+      long time = RowKeys.timeOfTrashed(row.key());
       InodeId inode = new InodeId(RowKeys.inodeOfTrashed(row.key()));
       UploadBarrier.Verdict verdict =
-          removed > until ? UploadBarrier.Verdict.WAIT : check(group, fileSystem, inode, now);
+          time > until ? UploadBarrier.Verdict.WAIT : check(group, fileSystem, inode, now);
       if (verdict == UploadBarrier.Verdict.WAIT) {
         break;
       }
@@ -123,7 +135,7 @@ final class TrashExpiry {
         continue;
       }
       add(empty, group, fileSystem, inode);
-      empty.setUntil(removed); // spares an item that is restored and removed again meanwhile
+      empty.setUntil(time); // spares an item that is restored and removed again meanwhile
     }
     propose(group, leadership, fileSystem, empty);
     oldest.skipped(skipped);

@@ -159,6 +159,9 @@ public interface MutationPlanningContext {
   /** Whether any group may have pending marks of this file system. */
   boolean mayHavePendingWrites();
 
+  /** Whether every replica counts the trash by user, and follows the retention of directories. */
+  boolean hasTrashSettings();
+
   /** Returns this server's time, as in {@code Trashed.time}. */
   long serverMillis();
 

@@ -53,8 +53,11 @@ final class SetAttributesOperation {
     }
     bounded.setOrdered(set.hasLength() && context.ordersWrites(inode));
     OperationChecks.requireValidJournalBlocks(set.getStagedList());
-    if (set.hasWriteback() && inode.getType() != FileType.DIRECTORY) {
+    if ((set.hasWriteback() || set.hasTrashRetention()) && inode.getType() != FileType.DIRECTORY) {
       throw new ErrorCodeException(ErrorCode.ENOTDIR);
+    }
+    if (set.hasTrashRetention() && !context.hasTrashSettings()) {
+      throw new ErrorCodeException(ErrorCode.BUSY); // the sender has seen the new format first
     }
     if (set.hasKeep()) {
       bounded.setKeep(keep(set, id, context));
@@ -81,6 +84,7 @@ final class SetAttributesOperation {
         || set.hasKeep()
         || set.getOrdered()
         || set.hasPoolSet()
+        || set.hasTrashRetention()
         || set.hasWriteback()) {
       throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST, "these attributes do not go with a commit");

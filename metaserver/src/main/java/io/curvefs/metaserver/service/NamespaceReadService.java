@@ -173,6 +173,7 @@ record NamespaceReadService(
         || request.hasListTrash()
         || request.getGetUsage().getPending()
         || request.getGetUsage().getGarbage()
+        || request.getGetUsage().getTrashUsers()
         || request.hasGetQuotas()
         || request.hasScanChunks()
         || request.hasFindNames()
@@ -461,6 +462,9 @@ record NamespaceReadService(
             .setNowMillis(now)
             .setPendingMillis(oldest == null ? 0 : Math.max(1, now - oldest.getTime()));
       }
+    }
+    if (request.getTrashUsers()) {
+      reply.addAllTrashUsers(new TrashRowReader(group.rows(), fileSystem).users());
     }
     if (request.getGarbage()) {
       reply.setGarbageRows(

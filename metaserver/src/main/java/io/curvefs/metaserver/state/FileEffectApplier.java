@@ -63,6 +63,11 @@ record FileEffectApplier(
     } else if (set.hasWriteback()) {
       inode.getExtrasBuilder().clearWriteback();
     }
+    if (set.getTrashRetention().hasTrashSeconds()) {
+      inode.getExtrasBuilder().setTrashSeconds(set.getTrashRetention().getTrashSeconds());
+    } else if (set.hasTrashRetention()) {
+      inode.getExtrasBuilder().clearTrashSeconds();
+    }
     if (set.hasPoolSet()) {
       inode.setPoolSet(set.getPoolSet());
     }

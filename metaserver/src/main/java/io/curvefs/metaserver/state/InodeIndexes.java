@@ -24,6 +24,8 @@ public final class InodeIndexes {
         RowKeys.orphans(fileSystem),
         RowKeys.trashedNames(fileSystem),
         RowKeys.trashedTimes(fileSystem),
+        RowKeys.trashDeadlines(fileSystem),
+        RowKeys.trashUsages(fileSystem),
         RowKeys.pendingWrites(fileSystem),
         RowKeys.pendingTruncations(fileSystem),
         RowKeys.quotaUses(fileSystem),

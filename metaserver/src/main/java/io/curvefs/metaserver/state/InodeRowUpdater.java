@@ -11,7 +11,9 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeOrBuilder;
 import io.curvefs.proto.Partition;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.proto.TrashUsage;
 import io.curvefs.proto.TrashedBytes;
+import io.curvefs.slice.TrashUsageSums;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -180,7 +182,7 @@ public final class InodeRowUpdater {
     inode.setAllocated(allocated);
   }
 
-  /** Adds to the partition's trash counters. */
+  /** Adds to the partition's trash counters, in total and for the inode's owner. */
   void countTrashed(Inode.Builder inode, int inodes, long bytes) throws StalePlanException {
     Partition.Builder partition = partition(inode.getId());
     NavigableMap<String, Long> sums = new TreeMap<>();
@@ -194,6 +196,22 @@ public final class InodeRowUpdater {
           }
         });
     put(inode.getId(), partition);
+    if (inode.getTrashed().hasOwner()) {
+      countTrashedOf(inode.getTrashed().getOwner(), inode.getId(), inodes, bytes);
+    }
+  }
+
+  private void countTrashedOf(int uid, long inode, int inodes, long bytes) {
+    byte[] key = RowKeys.trashUsage(fileSystem, inode, uid);
+    TrashUsage before = rows.get(key, TrashUsage.parser());
+    TrashUsage change =
+        TrashUsage.newBuilder().setUid(uid).setInodes(inodes).setBytes(bytes).build();
+    TrashUsage after = before == null ? change : TrashUsageSums.plus(before, change);
+    if (after.getInodes() == 0) {
+      rows.delete(key);
+    } else {
+      rows.put(key, after.toByteArray());
+    }
   }
 
   /** Inserts inodes of one partition, in ascending order of their ids. */

@@ -11,7 +11,9 @@ import io.curvefs.proto.InodeOrBuilder;
 import io.curvefs.proto.ListTrash;
 import io.curvefs.proto.Partition;
 import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.TrashUsage;
 import io.curvefs.proto.TrashedBytes;
+import io.curvefs.slice.TrashUsageSums;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -21,6 +23,7 @@ import org.jspecify.annotations.Nullable;
  */
 public record TrashRowReader(RowView view, int fileSystem) {
   private static final int PARTITIONS_MAX = 100_000;
+  private static final int USAGE_ROWS_MAX = 100_000;
 
   /** Returns the pool set that holds the blocks of a file in the trash. */
   public static String poolSet(InodeOrBuilder inode) {
@@ -36,6 +39,15 @@ public record TrashRowReader(RowView view, int fileSystem) {
       }
     }
     return bytes;
+  }
+
+  /** Returns what each user has in the trash. */
+  public List<TrashUsage> users() {
+    TrashUsageSums sums = new TrashUsageSums();
+    for (Row row : view.scan(RowKeys.trashUsages(fileSystem), null, USAGE_ROWS_MAX)) {
+      sums.add(row.parse(TrashUsage.parser()));
+    }
+    return sums.byUser();
   }
 
   /** An inode in the trash and the time of its removal, in milliseconds since 1970. */

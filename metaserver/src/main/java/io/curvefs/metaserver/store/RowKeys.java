@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.store;
 
+import io.curvefs.id.InodeId;
 import io.curvefs.proto.TransactionId;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -48,6 +49,8 @@ public final class RowKeys {
   static final byte ORPHAN = 0x70;
   static final byte TRASHED_NAME = 0x71;
   static final byte TRASHED_TIME = 0x72;
+  static final byte TRASH_DEADLINE = 0x7A;
+  static final byte TRASH_USAGE = 0x7B;
   private static final byte SESSION = (byte) 0x80;
   private static final byte SLOT = (byte) 0x81;
   private static final byte EXPIRED_SESSION = (byte) 0x82;
@@ -188,6 +191,8 @@ public final class RowKeys {
         table(ORPHAN, fileSystem),
         table(TRASHED_NAME, fileSystem),
         table(TRASHED_TIME, fileSystem),
+        table(TRASH_DEADLINE, fileSystem),
+        table(TRASH_USAGE, fileSystem),
         table(GARBAGE, fileSystem),
         table(RESERVATION, fileSystem),
         table(QUARANTINE, fileSystem),
@@ -552,12 +557,31 @@ public final class RowKeys {
     return table(TRASHED_TIME, fileSystem);
   }
 
-  /** The time in a key of {@link #trashedTime}. */
+  /** Key of an inode in the trash that has its own retention, by the time at which that ends. */
+  public static byte[] trashDeadline(int fileSystem, long time, long inode) {
+    return key(TRASH_DEADLINE, fileSystem, time, 8).putLong(inode).array();
+  }
+
+  public static byte[] trashDeadlines(int fileSystem) {
+    return table(TRASH_DEADLINE, fileSystem);
+  }
+
+  /** Key of a user's {@code TrashUsage} in an inode's partition, with which a split moves it. */
+  public static byte[] trashUsage(int fileSystem, long inode, int uid) {
+    long first = inode >>> InodeId.PARTITION_SHIFT << InodeId.PARTITION_SHIFT;
+    return key(TRASH_USAGE, fileSystem, first, 4).putInt(uid).array();
+  }
+
+  public static byte[] trashUsages(int fileSystem) {
+    return table(TRASH_USAGE, fileSystem);
+  }
+
+  /** The time in a key of {@link #trashedTime} or {@link #trashDeadline}. */
   public static long timeOfTrashed(byte[] timeKey) {
     return ByteBuffer.wrap(timeKey).getLong(1 + 4);
   }
 
-  /** The inode in a key of either table of the trash. */
+  /** The inode in a key of any index of the trash. */
   public static long inodeOfTrashed(byte[] key) {
     return ByteBuffer.wrap(key).getLong(key.length - 8);
   }

@@ -18,12 +18,13 @@ public final class SplitKeys {
     RowKeys.RECOUNT,
     RowKeys.GARBAGE,
     RowKeys.PENDING_TRUNCATION,
-    RowKeys.ORPHAN
+    RowKeys.ORPHAN,
+    RowKeys.TRASH_USAGE
   };
 
   /** The indexes that can be long, and whose keys end with the inode. */
   private static final byte[] LONG_INDEXES = {
-    RowKeys.SHARED_SLICE, RowKeys.TRASHED_NAME, RowKeys.TRASHED_TIME
+    RowKeys.SHARED_SLICE, RowKeys.TRASHED_NAME, RowKeys.TRASHED_TIME, RowKeys.TRASH_DEADLINE
   };
 
   private SplitKeys() {}

@@ -57,6 +57,7 @@ public class LocalPlanningContext implements MutationPlanningContext {
   private final Timestamp time;
   private final boolean isSnapshotJob;
   private final @Nullable Deleter deleter;
+  private final @Nullable Integer trashSeconds;
   private final NamespaceRows namespace;
 
   public LocalPlanningContext(
@@ -74,6 +75,7 @@ public class LocalPlanningContext implements MutationPlanningContext {
     this.time = request.getTime();
     this.isSnapshotJob = request.getSnapshotJob();
     this.deleter = request.hasDeleter() ? request.getDeleter() : null;
+    this.trashSeconds = request.hasTrashSeconds() ? request.getTrashSeconds() : null;
     this.namespace = new NamespaceRows(group.rows(), fileSystem);
   }
 
@@ -271,7 +273,18 @@ public class LocalPlanningContext implements MutationPlanningContext {
             .setName(name)
             .setTime(group.clockBounds().latestMillis())
             .setPoolSet(volumes == null ? "" : volumes.getPoolSet());
+    if (hasTrashSettings()) {
+      trashed.setOwner(0); // the entry takes it from the inode
+      if (trashSeconds != null) {
+        trashed.setRetentionSeconds(trashSeconds);
+      }
+    }
     return (deleter == null ? trashed : trashed.setDeleter(deleter)).build();
+  }
+
+  @Override
+  public boolean hasTrashSettings() {
+    return placement.formatVersion() > FormatVersion.PREVIOUS;
   }
 
   @Override

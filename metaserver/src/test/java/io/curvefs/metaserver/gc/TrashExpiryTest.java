@@ -13,7 +13,9 @@ import io.curvefs.proto.BlockRange;
 import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitBlocks;
+import io.curvefs.proto.Deleter;
 import io.curvefs.proto.Effect;
+import io.curvefs.proto.EnablePendingWrites;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.HoldBlockGroups;
@@ -141,6 +143,53 @@ class TrashExpiryTest {
     pass(1);
     expire();
     assertThat(kept(10, 1511)).isEmpty();
+  }
+
+  /** The inodes belong to root. */
+  private Effect.Builder removeWith(long inode, int retentionSeconds, int deleter) {
+    Effect.Builder effect = remove(inode);
+    effect
+        .getChangeLinksBuilder()
+        .getTrashBuilder()
+        .setOwner(0)
+        .setRetentionSeconds(retentionSeconds)
+        .setDeleter(Deleter.newBuilder().setUid(deleter));
+    return effect;
+  }
+
+  @Test
+  void a_directory_shortens_the_retention_only_of_files_that_their_owner_removed()
+      throws Exception {
+    local.apply(insert(10, FileType.REGULAR), remove(10));
+    local.apply(insert(11, FileType.REGULAR), removeWith(11, 60, 7));
+    local.apply(insert(12, FileType.REGULAR), removeWith(12, 2 * KEPT_SECONDS, 0));
+    local.apply(insert(13, FileType.REGULAR), removeWith(13, 60, 0));
+
+    pass(59);
+    expire();
+    assertThat(kept(10, 14)).hasSize(4);
+    pass(1);
+    expire();
+    assertThat(kept(10, 14)).containsExactly(10L, 11L, 12L);
+    pass(KEPT_SECONDS - 60);
+    expire();
+    assertThat(kept(10, 14)).isEmpty();
+  }
+
+  @Test
+  void write_back_holds_a_file_beyond_the_retention_of_its_directory() throws Exception {
+    FileSystem fileSystem = FILE_SYSTEM.toBuilder().addPartitionGroups(1).build();
+    local.apply(insert(10, FileType.REGULAR), removeWith(10, 0, 0));
+    local.apply(
+        LogEntry.newBuilder()
+            .setEnablePendingWrites(
+                EnablePendingWrites.newBuilder().setFileSystem(LocalGroup.FILE_SYSTEM)));
+    local.apply(insert(11, FileType.REGULAR), removeWith(11, 0, 0));
+
+    pass(KEPT_SECONDS / 2);
+    expiry.expire(local.group(), local.leadership(), fileSystem); // no group reports its uploads
+
+    assertThat(kept(10, 12)).containsExactly(11L);
   }
 
   @Test

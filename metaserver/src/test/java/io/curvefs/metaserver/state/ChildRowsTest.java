@@ -103,6 +103,7 @@ class ChildRowsTest {
         RowKeys.pendingTruncation(1, inode),
         RowKeys.recount(1, inode),
         RowKeys.quotaUse(1, inode),
+        RowKeys.trashUsage(1, inode, -1),
         RowKeys.pendingWrite(1, 9, inode),
         RowKeys.queuedUpload(1, 9, inode));
   }
@@ -111,6 +112,7 @@ class ChildRowsTest {
     return List.of(
         RowKeys.sharedSlice(1, 9, inode),
         RowKeys.trashedName(1, InodeId.ROOT.value(), NAME, inode),
+        RowKeys.trashDeadline(1, 9, inode),
         RowKeys.trashedTime(1, 9, inode));
   }
 

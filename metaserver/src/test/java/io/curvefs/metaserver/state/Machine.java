@@ -342,8 +342,18 @@ final class Machine {
     @Override
     public Trashed trash(InodeId parent, ByteString name) {
       return hasTrash
-          ? Trashed.newBuilder().setParent(parent.value()).setName(name).setTime(now).build()
+          ? Trashed.newBuilder()
+              .setParent(parent.value())
+              .setName(name)
+              .setTime(now)
+              .setOwner(0)
+              .build()
           : null;
+    }
+
+    @Override
+    public boolean hasTrashSettings() {
+      return true;
     }
 
     @Override

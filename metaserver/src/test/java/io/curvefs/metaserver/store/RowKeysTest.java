@@ -48,6 +48,10 @@ class RowKeysTest {
     assertThat(hex(RowKeys.orphan(1, 2))).isEqualTo("70000000010000000000000002");
     assertThat(hex(RowKeys.trashedName(1, 2, NAME, 3)))
         .isEqualTo("710000000100000000000000026e000000000000000003");
+    assertThat(hex(RowKeys.trashDeadline(1, 2, 3)))
+        .isEqualTo("7a" + "00000001" + "0000000000000002" + "0000000000000003");
+    assertThat(hex(RowKeys.trashUsage(1, 2, 3)))
+        .isEqualTo("7b" + "00000001" + "0000000000000000" + "00000003");
     assertThat(hex(RowKeys.trashedTime(1, 2, 3)))
         .isEqualTo("720000000100000000000000020000000000000003");
     assertThat(hex(RowKeys.session(1))).isEqualTo("8000000001");

@@ -20,6 +20,7 @@ import io.curvefs.proto.JournalMark;
 import io.curvefs.proto.Partition;
 import io.curvefs.proto.Trashed;
 import io.curvefs.slice.PendingWrites;
+import io.curvefs.slice.TrashUsageSums;
 import io.curvefs.slice.VisibleExtents;
 import io.curvefs.space.BlockRange;
 import java.nio.ByteBuffer;
@@ -201,9 +202,13 @@ public final class Invariants {
   private static void checkTrash(int fileSystem, RowView view) {
     Set<String> found = new HashSet<>();
     for (byte[] table :
-        List.of(RowKeys.trashedNames(fileSystem), RowKeys.trashedTimes(fileSystem))) {
+        List.of(
+            RowKeys.trashedNames(fileSystem),
+            RowKeys.trashedTimes(fileSystem),
+            RowKeys.trashDeadlines(fileSystem))) {
       view.scan(table, null, ALL).forEach(row -> found.add(HexFormat.of().formatHex(row.key())));
     }
+    TrashUsageSums users = new TrashUsageSums();
     Map<Integer, Long> inodes = new HashMap<>();
     Map<Integer, Map<String, Long>> bytes = new HashMap<>();
     for (RowView.Row row : view.scan(RowKeys.inodes(fileSystem), null, ALL)) {
@@ -213,6 +218,16 @@ public final class Invariants {
       }
       Trashed trashed = inode.getTrashed();
       assertThat(inode.getNlink()).as("links of %d, in the trash", inode.getId()).isZero();
+      if (trashed.hasOwner()) {
+        users.add(inode);
+      }
+      if (trashed.hasRetentionSeconds()) {
+        long end = trashed.getTime() + 1000L * trashed.getRetentionSeconds();
+        byte[] key = RowKeys.trashDeadline(fileSystem, end, inode.getId());
+        assertThat(found.remove(HexFormat.of().formatHex(key)))
+            .as("%d is found by the end of its retention", inode.getId())
+            .isTrue();
+      }
       byte[] name = trashed.getName().toByteArray();
       for (byte[] key :
           List.of(
@@ -231,6 +246,7 @@ public final class Invariants {
       }
     }
     assertThat(found).as("rows of the trash without an inode").isEmpty();
+    assertThat(new TrashRowReader(view, fileSystem).users()).isEqualTo(users.byUser());
     for (RowView.Row row : view.scan(RowKeys.partitions(fileSystem), null, ALL)) {
       int index = ByteBuffer.wrap(row.key()).getInt(5);
       Partition partition = RowView.parse(row.value(), Partition.parser());

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.client.meta.bulk.BatchRemover;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.DeleterScope;
 import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.error.ErrorCode;
@@ -11,10 +12,14 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.CreateBatch;
+import io.curvefs.proto.Deleter;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.Quota;
+import io.curvefs.proto.SetAttributes;
 import io.curvefs.simulation.Scenario;
+import io.curvefs.slice.FormatVersion;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -31,6 +36,9 @@ import java.util.concurrent.atomic.AtomicReference;
 public final class LifecycleWorkload extends NamespaceWorkload {
   private static final List<FileType> TYPES =
       List.of(FileType.REGULAR, FileType.REGULAR, FileType.DIRECTORY, FileType.SYMLINK);
+
+  /** Files that their owner removes from the first directory leave the trash early. */
+  private static final Deleter OWNER = Deleter.newBuilder().setUid(0).build();
 
   /** An entry is in neither list during an operation, and never again after an unknown outcome. */
   private final List<Item> present = new ArrayList<>();
@@ -52,6 +60,14 @@ public final class LifecycleWorkload extends NamespaceWorkload {
   void populate() throws ErrorCodeException {
     new QuotaClient(observer.meta()).set(root, Quota.newBuilder().setInodesMax(1000).build());
     directories = createDirectories(3);
+    if (observer.meta().routing().getFormatVersion() > FormatVersion.PREVIOUS) {
+      observer
+          .namespace()
+          .setAttributes(
+              SetAttributes.newBuilder()
+                  .setInode(directories.get(0).value())
+                  .setTrashRetention(InodeExtras.newBuilder().setTrashSeconds(1)));
+    }
   }
 
   @Override
@@ -110,8 +126,8 @@ public final class LifecycleWorkload extends NamespaceWorkload {
   }
 
   private void remove(Kernel kernel, Item item) {
-    if (attempt("remove", item, () -> kernel.remove(item.entry, item.type))
-        == Outcome.ACKNOWLEDGED) {
+    Operation remove = () -> DeleterScope.run(OWNER, () -> kernel.remove(item.entry, item.type));
+    if (attempt("remove", item, remove) == Outcome.ACKNOWLEDGED) {
       removed.add(item);
     }
   }

@@ -30,6 +30,7 @@ import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.HoldStates;
 import io.curvefs.slice.LeakedObjects;
+import io.curvefs.slice.ObjectCount;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
 import java.time.Duration;

@@ -222,6 +222,9 @@ final class DumpLineParser {
     if (json.has("writeback")) {
       extras.setWriteback(flag("writeback"));
     }
+    if (json.has("trash_seconds")) {
+      extras.setTrashSeconds((int) number("trash_seconds", Integer.MAX_VALUE));
+    }
     for (JsonNode span : json.path("promised")) {
       long begin = number(span.path(0), "promised", ChunkLayout.FILE_BYTES_MAX);
       long length = number(span.path(1), "promised", ChunkLayout.FILE_BYTES_MAX - begin);

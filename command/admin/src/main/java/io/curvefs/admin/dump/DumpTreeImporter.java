@@ -26,6 +26,7 @@ import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetSecurityAttributes;
 import io.curvefs.proto.SetXattr;
 import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.FormatVersion;
 import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.time.Duration;
@@ -474,6 +475,15 @@ public final class DumpTreeImporter {
               SetAttributes.newBuilder()
                   .setInode(id.value())
                   .setWriteback(InodeExtras.newBuilder().setWriteback(extras.getWriteback())));
+    }
+    // A cluster that is held at an older format keeps deleted files for the whole retention.
+    if (extras.hasTrashSeconds() && meta.routing().getFormatVersion() > FormatVersion.PREVIOUS) {
+      clientFor(directory)
+          .setAttributes(
+              SetAttributes.newBuilder()
+                  .setInode(id.value())
+                  .setTrashRetention(
+                      InodeExtras.newBuilder().setTrashSeconds(extras.getTrashSeconds())));
     }
     directory.id = id;
   }

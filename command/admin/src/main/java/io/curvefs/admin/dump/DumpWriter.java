@@ -232,6 +232,9 @@ public final class DumpWriter {
     if (extras.hasWriteback()) {
       line.raw("writeback", extras.getWriteback());
     }
+    if (extras.hasTrashSeconds()) {
+      line.raw("trash_seconds", extras.getTrashSeconds());
+    }
     if (extras.getPreallocatedCount() > 0) {
       line.raw(
           "promised",

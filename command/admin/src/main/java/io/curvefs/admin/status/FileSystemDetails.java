@@ -45,7 +45,9 @@ public record FileSystemDetails(
   static FileSystemDetails read(AdminClient client, Routing routing) throws IOException {
     UsageTotals usage =
         UsageTotals.read(
-            client, routing, GetUsage.newBuilder().setPending(true).setGarbage(true).build());
+            client,
+            routing,
+            GetUsage.newBuilder().setPending(true).setGarbage(true).setTrashUsers(true).build());
     ReadRequest.Builder quotas =
         ReadRequest.newBuilder().setGetQuotas(GetQuotas.getDefaultInstance());
     return new FileSystemDetails(

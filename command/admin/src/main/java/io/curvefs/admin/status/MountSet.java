@@ -116,6 +116,11 @@ public record MountSet(List<Client> mounts) {
         sum(MountCacheReport::getDiskMisses));
   }
 
+  /** Returns the size of the pinned data in the disk caches. */
+  public long pinnedBytes() {
+    return sumOfDisks(MountCacheReport::getDiskPinnedBytes);
+  }
+
   private long sumOfDisks(ToLongFunction<MountCacheReport> value) {
     Map<List<Object>, Long> disks = new HashMap<>();
     for (Client mount : mounts) {

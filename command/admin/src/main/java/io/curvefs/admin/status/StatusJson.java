@@ -92,6 +92,7 @@ public final class StatusJson {
     return json.with("quotas", details.quotas().size())
         .with("trash_bytes", usage.trashBytes())
         .with("trash_inodes", usage.trashInodes())
+        .with("trash_users", usage.trashUsers().stream().map(TrashUsageJson::of).toList())
         .with("held_bytes", usage.heldBytes())
         .with("pending_age_seconds", usage.pendingAge().toSeconds())
         .with("pool_sets", details.volumes().stream().map(PoolSetUsage::toJson).toList())
@@ -127,6 +128,7 @@ public final class StatusJson {
         .with("clock_offset_seconds", (double) mounts.clockOffsetMillis() / 1000)
         .with("staged_bytes", mounts.pendingBytes())
         .with("disk_cache", mounts.diskCaches().toJson())
+        .with("pinned_bytes", mounts.pinnedBytes())
         .with("running_warmups", mounts.runningWarmups())
         .with("failed_warmups", mounts.failedWarmups());
   }

@@ -6,7 +6,9 @@ import io.curvefs.proto.GetUsage;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Routing;
+import io.curvefs.proto.TrashUsage;
 import io.curvefs.proto.TrashedBytes;
+import io.curvefs.slice.TrashUsageSums;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -49,6 +51,13 @@ public record UsageTotals(List<ReadReply> groups) {
 
   public long trashInodes() {
     return sum(ReadReply::getTrashedInodes);
+  }
+
+  /** Returns the trash by owner, largest first, if requested. It omits what release 0.9 deleted. */
+  public List<TrashUsage> trashUsers() {
+    TrashUsageSums sums = new TrashUsageSums();
+    groups.forEach(group -> group.getTrashUsersList().forEach(sums::add));
+    return sums.byUser();
   }
 
   /** Returns the size of the deleted data that is kept for backups. */

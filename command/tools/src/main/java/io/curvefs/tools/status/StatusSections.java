@@ -119,7 +119,7 @@ final class StatusSections {
             .map(status -> fileSystemRow(status, detailsOf.apply(status).orElse(null)))
             .toList(),
         "curvefs fs list",
-        List.of());
+        RetainedSpaceLines.trash(overview));
   }
 
   private static List<Cell> fileSystemRow(
@@ -208,7 +208,7 @@ final class StatusSections {
           cache.respondingServers() + " of " + counted(cache.servers().size(), "server");
       rows.add(cacheRow("memcached " + cache.name(), servers, overview.usageOf(cache)));
     }
-    List<String> lines = new ArrayList<>();
+    List<String> lines = new ArrayList<>(RetainedSpaceLines.pins(mounts));
     MountSet failed = mounts.where(mount -> mount.getCaches().getFailedWarmups() > 0);
     if (failed.size() > 0) {
       lines.add(

@@ -123,6 +123,21 @@ class StatusReportTest {
   }
 
   @Test
+  void pins_count_once_for_each_cache_directory() {
+    clients.add(mount("gpu2", "/train", 1).build());
+    assertThat(StatusText.render(overview(), new StatusFindings(overview())))
+        .doesNotContain("pinned");
+    for (String point : List.of("/train", "/home")) {
+      Client.Builder mount = mount("gpu1", point, 1);
+      mount.getCachesBuilder().setDiskPinnedBytes(GIB);
+      clients.add(mount.build());
+    }
+
+    assertThat(StatusText.render(overview(), new StatusFindings(overview())))
+        .contains("1.0 GiB is pinned on gpu1:");
+  }
+
+  @Test
   void a_shared_cache_directory_counts_once_and_commands_and_extra_sessions_not_at_all() {
     clients.add(mount("gpu1", "/train", 1).clearCaches().build());
     clients.add(mount("gpu1", "/train", 1).build());

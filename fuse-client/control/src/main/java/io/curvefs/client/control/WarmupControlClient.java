@@ -194,6 +194,11 @@ public final class WarmupControlClient {
     return all;
   }
 
+  /** Returns the size of the pinned data in the mount's disk cache, of all users. */
+  public long pinnedBytes() throws IOException {
+    return ask(about(1).setList(true)).getPinnedBytes(); // no job has a lower number
+  }
+
   public Optional<WarmupJobStatus> job(int id) throws IOException {
     return statuses(about(id).setStatus(true)).stream().findFirst();
   }

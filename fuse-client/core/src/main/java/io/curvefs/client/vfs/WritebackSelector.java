@@ -2,7 +2,7 @@ package io.curvefs.client.vfs;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.WritebackInheritance;
+import io.curvefs.client.meta.DirectorySettings;
 import io.curvefs.client.meta.lease.EntryName;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
@@ -94,7 +94,7 @@ final class WritebackSelector {
     Entry entry = find(file);
     return entry != null
             && (isForAll
-                || WritebackInheritance.isEnabled(
+                || DirectorySettings.usesWriteback(
                     new InodeId(entry.directory), namespace::attributes))
         ? Trashed.newBuilder().setParent(entry.directory).setName(entry.name)
         : null;
@@ -109,6 +109,6 @@ final class WritebackSelector {
   }
 
   boolean newFileBypassesJournal(InodeId directory) throws ErrorCodeException {
-    return isOptIn && !WritebackInheritance.isEnabled(directory, namespace::attributes);
+    return isOptIn && !DirectorySettings.usesWriteback(directory, namespace::attributes);
   }
 }

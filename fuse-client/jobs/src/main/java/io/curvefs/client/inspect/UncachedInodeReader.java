@@ -1,18 +1,22 @@
 package io.curvefs.client.inspect;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.bulk.InlineBlockDrain;
 import io.curvefs.client.meta.session.RoutingSource;
+import io.curvefs.client.meta.session.RpcFutures;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.GetChunks;
 import io.curvefs.proto.GetFiles;
 import io.curvefs.proto.GetInodes;
+import io.curvefs.proto.GetShared;
 import io.curvefs.proto.GetUsage;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
@@ -21,7 +25,9 @@ import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
+import io.curvefs.proto.Slice;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -42,6 +48,7 @@ public class UncachedInodeReader {
 
   private static final int INODES_PER_REQUEST = 1000;
   private static final int CHUNKS_PER_REQUEST = 64;
+  private static final int SLICES_PER_REQUEST = 5000;
 
   /** The number of groups with a page request in flight. */
   private static final int GROUPS_AT_ONCE = 8;
@@ -332,5 +339,43 @@ public class UncachedInodeReader {
     GetFiles.Builder get =
         GetFiles.newBuilder().addAllIds(ids.subList(0, count)).setChunks(CHUNKS_PER_REQUEST);
     return await(reader.read(group, ReadRequest.newBuilder().setGetFiles(get)));
+  }
+
+  /**
+   * Whether another file references an object of a file's extents, be it in a snapshot, in the
+   * trash or removed but open. Only for chunks that are marked as shared. A concurrent clone may be
+   * missed, so nothing may be deleted on this basis.
+   */
+  public boolean isSharedWithOthers(InodeId file, List<Extent> extents) throws IOException {
+    List<Slice> slices = ReferencedObjectSet.of(extents).toSlices();
+    for (int at = 0; at < slices.size(); at += SLICES_PER_REQUEST) {
+      GetShared.Builder get =
+          GetShared.newBuilder()
+              .setExceptInode(file.value())
+              .addAllSlices(slices.subList(at, Math.min(slices.size(), at + SLICES_PER_REQUEST)));
+      if (readAll(ReadRequest.newBuilder().setGetShared(get)).values().stream()
+          .anyMatch(reply -> reply.getSlicesCount() > 0)) {
+        return true;
+      }
+    }
+    return false;
+  }
+
+  /** Waits until the current inline blocks of a file are uploaded. */
+  public void awaitUploads(InodeId file) throws IOException {
+    awaitUploads(groupOf(file), List.of(file.value()));
+  }
+
+  protected void awaitUploads(int group, List<Long> inodes) throws IOException {
+    new InlineBlockDrain(
+            routingSource(),
+            (each, request) -> send(each.value(), request),
+            new RaftGroupId(group),
+            inodes)
+        .await();
+  }
+
+  protected ReadReply send(int group, ReadRequest.Builder request) throws ErrorCodeException {
+    return RpcFutures.await(reader.scheduler(), reader.read(group, request));
   }
 }

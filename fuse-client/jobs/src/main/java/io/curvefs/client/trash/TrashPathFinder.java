@@ -16,6 +16,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.TrashListing;
+import io.curvefs.proto.Trashed;
 import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -337,6 +338,17 @@ public final class TrashPathFinder {
     visitor.visit(top);
   }
 
+  /** Visits every entry that was deleted below an existing directory, at any depth. */
+  public void visitAllBelow(ByteString path, TrashEntryVisitor visitor) throws IOException {
+    visitBelow(
+        path,
+        same -> {
+          for (TrashEntry removed : same) {
+            visitRecursively(removed, visitor);
+          }
+        });
+  }
+
   /** Returns the totals of an entry and everything deleted inside it. */
   public TrashTotals totals(TrashEntry top) throws IOException {
     TrashTotals[] totals = {TrashTotals.NONE};
@@ -370,6 +382,12 @@ public final class TrashPathFinder {
     visitExisting(directories, Order.PARENTS_FIRST, lines);
   }
 
+  private long retentionMillis(Trashed item) {
+    return item.hasRetentionSeconds()
+        ? Math.min(retentionMillis, 1000 * Integer.toUnsignedLong(item.getRetentionSeconds()))
+        : retentionMillis;
+  }
+
   private TrashListing describe(TrashEntry removed) throws IOException {
     TrashTotals totals = totals(removed);
     Inode inode = removed.inode();
@@ -377,7 +395,7 @@ public final class TrashPathFinder {
         .setInode(inode.getId())
         .setType(inode.getType())
         .setRemovedMillis(inode.getTrashed().getTime())
-        .setKeptUntilMillis(inode.getTrashed().getTime() + retentionMillis)
+        .setKeptUntilMillis(inode.getTrashed().getTime() + retentionMillis(inode.getTrashed()))
         .setDeleter(inode.getTrashed().getDeleter())
         .setFiles(totals.files())
         .setDirectories(totals.directories())

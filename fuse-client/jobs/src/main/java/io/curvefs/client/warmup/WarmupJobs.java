@@ -303,6 +303,9 @@ public final class WarmupJobs implements AutoCloseable {
     try {
       save(saved);
       store.deleteWorkFiles(job.id());
+      if (end.request().kind() == WarmupJobKind.UNPIN && end.state() == WarmupJobState.DONE) {
+        forgetPins();
+      }
       while (ended.size() >= ENDED_MAX) {
         int evicted = nextToEvict();
         ended.remove(evicted);
@@ -315,7 +318,25 @@ public final class WarmupJobs implements AutoCloseable {
     ended.put(job.id(), saved);
   }
 
-  /** Chooses among the jobs of the users with the most results, so that others keep theirs. */
+  /** The finished jobs are the record of what is pinned. */
+  @GuardedBy("this")
+  private void forgetPins() throws IOException {
+    for (SavedWarmupJob job : List.copyOf(ended.values())) {
+      WarmupJobStatus status = job.status();
+      if (status.request().pin()) {
+        SavedWarmupJob released =
+            new SavedWarmupJob(
+                status.withRequest(status.request().withoutPin()), job.origin(), job.owner());
+        ended.put(status.id(), released);
+        save(released);
+      }
+    }
+  }
+
+  /**
+   * Chooses among the jobs of the users with the most results, so that others keep theirs. Jobs
+   * with pins go last.
+   */
   @GuardedBy("this")
   private int nextToEvict() {
     Map<Integer, Integer> counts = new HashMap<>();
@@ -328,7 +349,8 @@ public final class WarmupJobs implements AutoCloseable {
             .toList();
     List<WarmupJobStatus> checks =
         candidates.stream().filter(job -> job.request().kind() != WarmupJobKind.ADD).toList();
-    return (checks.size() > ENDED_CHECKS_MAX ? checks : candidates).get(0).id();
+    List<WarmupJobStatus> oldest = checks.size() > ENDED_CHECKS_MAX ? checks : candidates;
+    return oldest.stream().filter(job -> !job.pins()).findFirst().orElse(oldest.get(0)).id();
   }
 
   private void save(SavedWarmupJob job) throws IOException {

@@ -218,10 +218,12 @@ class WarmupRoomTest extends JobsInMemory {
     assertThat(refused.state()).isEqualTo(WarmupJobState.REFUSED);
     assertThat(refused.message()).contains("curvefs warmup unpin");
 
+    assertThat(opened.get(0).all()).filteredOn(job -> job.status().pins()).hasSize(1);
     WarmupJobStatus unpinned =
         run(WarmupJobRequest.of(WarmupJobKind.UNPIN, "", WarmupTierSelection.DISK));
     assertThat(unpinned.state()).isEqualTo(WarmupJobState.DONE);
     assertThat(unpinned.bytesDone()).isEqualTo(16 * MIB);
+    assertThat(opened.get(0).all()).noneMatch(job -> job.status().pins());
     assertThat(run(with(true, false, WarmupShare.ALL, 0), "/new").state())
         .isEqualTo(WarmupJobState.DONE);
     assertThat(tiers.held(PersistentCacheTier.DISK)).hasSize(4);

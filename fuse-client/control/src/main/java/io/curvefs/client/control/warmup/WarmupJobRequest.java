@@ -160,6 +160,24 @@ public record WarmupJobRequest(
         : with(PersistentCacheTier.MEMCACHED, threads, autoThreads, subtree, mountPoint);
   }
 
+  /** Returns the request of a job whose pins were released. */
+  public WarmupJobRequest withoutPin() {
+    return new WarmupJobRequest(
+        kind,
+        title,
+        storage,
+        threads,
+        bytesPerSecond,
+        false,
+        force,
+        share,
+        windowBytes,
+        optionalTier,
+        subtree,
+        mountPoint,
+        autoThreads);
+  }
+
   /** Creates a request with default options. */
   public static WarmupJobRequest of(WarmupJobKind kind, String title, WarmupTierSelection storage) {
     return new WarmupJobRequest(

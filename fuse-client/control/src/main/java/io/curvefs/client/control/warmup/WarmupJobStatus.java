@@ -38,6 +38,30 @@ public record WarmupJobStatus(
     tiers = List.copyOf(tiers);
   }
 
+  public WarmupJobStatus withRequest(WarmupJobRequest other) {
+    return new WarmupJobStatus(
+        id,
+        other,
+        state,
+        createdSeconds,
+        endedSeconds,
+        runningMillis,
+        filesTotal,
+        bytesTotal,
+        filesCached,
+        bytesDone,
+        bytesMoved,
+        filesFailed,
+        filesSkipped,
+        message,
+        tiers);
+  }
+
+  /** Whether the job has pinned anything. */
+  public boolean pins() {
+    return request.pin() && bytesDone > 0;
+  }
+
   /** Returns the number of files whose outcome is known. */
   public long filesEnded() {
     return filesCached + filesFailed + filesSkipped;

@@ -6,6 +6,7 @@ import io.curvefs.client.meta.session.MutationSender.MutationCall;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CreateBatch;
+import io.curvefs.proto.MutateRequest;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -27,4 +28,7 @@ public interface BatchNamespace {
 
   /** Forgets an entry that a batch may have moved, and the attributes that change with it. */
   void swapped(InodeId parent, ByteString name);
+
+  /** Starts a request that removes entries of a directory. */
+  MutateRequest.Builder newRemoval(InodeId parent) throws ErrorCodeException;
 }

@@ -125,7 +125,7 @@ public final class BatchRemover {
 
   private void send(InodeId parent, List<NamedInode> entries, RemoveEntries.Builder remove)
       throws ErrorCodeException {
-    MutateRequest.Builder request = MutateRequest.newBuilder().setRemoveEntries(remove);
+    MutateRequest.Builder request = namespace.newRemoval(parent).setRemoveEntries(remove);
     pacer.send(() -> namespace.removeEntries(parent, entries, () -> batches.send(parent, request)));
   }
 }

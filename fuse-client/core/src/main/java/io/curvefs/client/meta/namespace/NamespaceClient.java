@@ -99,7 +99,9 @@ public final class NamespaceClient implements FileAttributeCache {
     this.ownChunks = new OwnChunkChanges(inodeCache);
     this.locks = new LockClient(meta, this);
     this.uploads = new UploadWaiter(meta, this);
-    this.mutator = new NamespaceMutator(meta, changes, cache, removed);
+    this.mutator =
+        new NamespaceMutator(
+            meta, changes, new RemovalRequests(meta, this::attributes), cache, removed);
     this.content = new ContentMutator(changes, inodeCache, ownChunks);
     this.batches = new BatchClient(meta, changes, mutator);
     this.remover = new BatchRemover(meta, batches, mutator);
@@ -119,7 +121,9 @@ public final class NamespaceClient implements FileAttributeCache {
     this.ownChunks = shared.ownChunks;
     this.locks = shared.locks;
     this.uploads = shared.uploads;
-    this.mutator = new NamespaceMutator(meta, changes, cache, removed);
+    this.mutator =
+        new NamespaceMutator(
+            meta, changes, new RemovalRequests(meta, this::attributes), cache, removed);
     this.content = new ContentMutator(changes, inodeCache, ownChunks);
     this.batches = new BatchClient(meta, changes, mutator);
     this.remover = new BatchRemover(meta, batches, mutator);
@@ -535,8 +539,7 @@ public final class NamespaceClient implements FileAttributeCache {
   }
 
   public Attributes setAttributes(SetAttributes.Builder set) throws ErrorCodeException {
-    return inodeCache.putMutated(
-        changes.change(new InodeId(set.getInode()), mutation().setSetAttributes(set)));
+    return inodeCache.putMutated(changes.change(new InodeId(set.getInode()), requestTo(set)));
   }
 
   /**
@@ -544,8 +547,15 @@ public final class NamespaceClient implements FileAttributeCache {
    * if the FUSE request is resent after a restart of the worker.
    */
   public Attributes setAttributesOnce(SetAttributes.Builder set) throws ErrorCodeException {
-    return inodeCache.putMutated(
-        changes.changeOnce(new InodeId(set.getInode()), mutation().setSetAttributes(set)));
+    return inodeCache.putMutated(changes.changeOnce(new InodeId(set.getInode()), requestTo(set)));
+  }
+
+  private MutateRequest.Builder requestTo(SetAttributes.Builder set) throws ErrorCodeException {
+    MutateRequest.Builder request =
+        set.hasKeep()
+            ? mutator.newRemoval(new InodeId(set.getKeep().getTrash().getParent()))
+            : mutation();
+    return request.setSetAttributes(set);
   }
 
   /**

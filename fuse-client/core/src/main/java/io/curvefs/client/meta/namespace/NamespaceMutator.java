@@ -43,6 +43,7 @@ public final class NamespaceMutator implements BatchNamespace {
 
   private final MetaClient meta;
   private final MutationChannel changes;
+  private final RemovalRequests removals;
   private final InodeCache inodeCache;
   private final boolean opensNeedLease;
   private final DirectoryListingCache names;
@@ -54,11 +55,13 @@ public final class NamespaceMutator implements BatchNamespace {
   NamespaceMutator(
       MetaClient meta,
       MutationChannel changes,
+      RemovalRequests removals,
       MetadataCache cache,
       Cache<InodeId, Attributes> removed) {
     this.opensNeedLease = !cache.policy().cachesUnleasedOpens();
     this.meta = meta;
     this.changes = changes;
+    this.removals = removals;
     this.inodeCache = cache.inodes();
     this.names = cache.directories();
     this.removed = removed;
@@ -197,9 +200,9 @@ public final class NamespaceMutator implements BatchNamespace {
   }
 
   public void unlink(InodeId parent, ByteString name) throws ErrorCodeException {
-    LookupResult known = names.find(parent, name);
     Unlink.Builder unlink = Unlink.newBuilder().setParent(parent.value()).setName(name);
-    MutateRequest.Builder request = mutation().setUnlink(unlink);
+    MutateRequest.Builder request = removals.in(parent).setUnlink(unlink);
+    LookupResult known = names.find(parent, name);
     declareScope(request, parent, name);
     MutationResult changed = mutateEntry(parent, name, () -> removing(known, parent, request));
     changed(parent, name, null, changed);
@@ -219,6 +222,11 @@ public final class NamespaceMutator implements BatchNamespace {
     changed(parent, name, null, changed);
     expireRemoved(known);
     inodeCache.putMutatedParent(changed);
+  }
+
+  @Override
+  public MutateRequest.Builder newRemoval(InodeId parent) throws ErrorCodeException {
+    return removals.in(parent);
   }
 
   @Override
@@ -291,7 +299,7 @@ public final class NamespaceMutator implements BatchNamespace {
 
   public void rename(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
       throws ErrorCodeException {
-    rename(parent, name, newParent, newName, mutation()::setRename);
+    rename(parent, name, newParent, newName, removals.in(newParent)::setRename);
   }
 
   /**

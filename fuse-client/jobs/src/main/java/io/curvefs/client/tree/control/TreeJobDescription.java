@@ -61,8 +61,10 @@ public record TreeJobDescription(MountJob job, InodeId directory, ByteString nam
           ROLL_BACK,
           SEARCH_SNAPSHOTS ->
           "snapshot";
-      case LIST_TRASH, RESTORE_TRASH -> "trash";
-      case SUMMARIZE -> "summary";
+      case LIST_TRASH, RESTORE_TRASH, EMPTY_TRASH, CHOOSE_TRASH_RETENTION, FIND_TRASH_RETENTION ->
+          "trash";
+      case SUMMARIZE, SUMMARIZE_TRASH -> "summary";
+      case MATERIALIZE -> "compact";
       case DESCRIBE_INODE -> "info";
       case SUBMIT_WARMUP -> "warmup";
       case FIND_QUOTA -> "quota";

@@ -21,6 +21,8 @@ import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
 import io.curvefs.client.tree.clone.CloneJob;
+import io.curvefs.client.tree.compact.CompactionStorage;
+import io.curvefs.client.tree.compact.MaterializeJob;
 import io.curvefs.client.tree.copy.CopyJob;
 import io.curvefs.client.tree.diff.SnapshotDiffJob;
 import io.curvefs.client.tree.importing.ImportJob;
@@ -36,8 +38,11 @@ import io.curvefs.client.tree.snapshot.SnapshotCreateJob;
 import io.curvefs.client.tree.snapshot.SnapshotDeleteJob;
 import io.curvefs.client.tree.snapshot.SnapshotLayout;
 import io.curvefs.client.tree.snapshot.SnapshotSearchJob;
+import io.curvefs.client.tree.trash.TrashEmptyJob;
 import io.curvefs.client.tree.trash.TrashListJob;
 import io.curvefs.client.tree.trash.TrashRestoreJob;
+import io.curvefs.client.tree.trash.TrashRetentionJob;
+import io.curvefs.client.tree.trash.TrashUsageJob;
 import io.curvefs.client.tree.writeback.ChooseWritebackJob;
 import io.curvefs.client.tree.writeback.RestoreAfterLossJob;
 import io.curvefs.client.tree.writeback.ResumeJob;
@@ -129,7 +134,11 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   }
 
   private record ServedMount(
-      Vfs vfs, SourcePolicy sources, CallerMounts mounts, WarmupSubmitter warmups) {
+      Vfs vfs,
+      SourcePolicy sources,
+      CallerMounts mounts,
+      WarmupSubmitter warmups,
+      @Nullable CompactionStorage storage) {
     MetaClient meta() {
       return vfs.trees().meta();
     }
@@ -231,13 +240,19 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
         new CallerMounts(vfs.trees().namespace(), InodeId.ROOT),
         (caller, directory) -> {
           throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
-        });
+        },
+        null);
   }
 
-  public void serve(Vfs vfs, SourcePolicy sources, CallerMounts mounts, WarmupSubmitter warmups) {
+  public void serve(
+      Vfs vfs,
+      SourcePolicy sources,
+      CallerMounts mounts,
+      WarmupSubmitter warmups,
+      @Nullable CompactionStorage storage) {
     timer.scheduleWithFixedDelay(clock::recordProgress, 0, 1, TimeUnit.SECONDS);
     timer.scheduleWithFixedDelay(this::releaseAbandoned, 1, 1, TimeUnit.SECONDS);
-    served = new ServedMount(vfs, sources, mounts, warmups);
+    served = new ServedMount(vfs, sources, mounts, warmups, storage);
     vfs.state().register(this);
   }
 
@@ -353,6 +368,12 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       case IMPORT_MOVED_OBJECTS -> new ImportJob(vfs, request.getImportMovedObjects());
       case LIST_TRASH -> new TrashListJob(mount.namespace(), mount.meta());
       case RESTORE_TRASH -> new TrashRestoreJob(mount, request.getRestoreTrash());
+      case EMPTY_TRASH ->
+          new TrashEmptyJob(mount.namespace(), mount.meta(), request.getEmptyTrash());
+      case CHOOSE_TRASH_RETENTION ->
+          new TrashRetentionJob(mount, request.getChooseTrashRetention());
+      case FIND_TRASH_RETENTION -> new TrashRetentionJob(mount, null);
+      case SUMMARIZE_TRASH -> new TrashUsageJob(mount.namespace(), mount.meta());
       case IMPORT_OPEN_SOURCE ->
           new OpenSourceImportJob(vfs, sources, request.getImportOpenSource());
       case CHECK_SOURCE -> new SourceCheckJob(mount.meta(), sources, request.getCheckSource());
@@ -368,6 +389,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
               mount, redeem(request.getRollBack().getSnapshot()), request.getRollBack());
       case SEARCH_SNAPSHOTS -> new SnapshotSearchJob(mount.namespace());
       case SUMMARIZE -> new SummaryJob(mount.meta());
+      case MATERIALIZE -> new MaterializeJob(mount, from.storage, request.getMaterialize());
       case DESCRIBE_INODE -> new InodeInfoJob(mount.meta());
       case FIND_QUOTA -> new QuotaLookupJob(mount.meta());
       case CHOOSE_WRITEBACK ->

@@ -7,6 +7,7 @@ import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.trash.TrashPathFinder;
 import io.curvefs.client.trash.TrashScope;
+import io.curvefs.client.trash.TrashScope.Claim;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.error.ErrorCodeException;
@@ -15,14 +16,17 @@ import io.curvefs.proto.TreeProblem;
 import java.io.IOException;
 import java.util.List;
 
-/** Reports what the caller deleted at or below the paths of the selection in the job's input. */
+/**
+ * Reports what the caller deleted or owned at or below the paths of the selection in the job's
+ * input.
+ */
 public record TrashListJob(NamespaceClient namespace, MetaClient meta) implements TreeJob {
   private static final ByteString SLASH = ByteString.copyFromUtf8("/");
 
   @Override
   public void run(TreeJobContext job) throws IOException {
     TrashSelection selection = job.readInput(TrashSelection.parser());
-    TrashPathFinder finder = finder(namespace, meta, job, selection, Access.READ);
+    TrashPathFinder finder = finder(namespace, meta, job, selection, Claim.DELETED_OR_OWNED);
     for (ByteString path : selection.getPathsList()) {
       finder.list(
           path,
@@ -37,8 +41,9 @@ public record TrashListJob(NamespaceClient namespace, MetaClient meta) implement
       MetaClient meta,
       TreeJobContext job,
       TrashSelection selection,
-      Access needed)
+      Claim claim)
       throws ErrorCodeException {
+    Access needed = claim == Claim.DELETED_OR_OWNED ? Access.READ : Access.WRITE;
     List<ByteString> mountPoints = job.caller().mountPoints().below(job.directory(), needed);
     for (ByteString point : mountPoints) {
       ByteString prefix = SLASH.concat(point).concat(SLASH);
@@ -51,6 +56,6 @@ public record TrashListJob(NamespaceClient namespace, MetaClient meta) implement
     return new TrashPathFinder(
         namespace,
         meta,
-        new TrashScope(job.directory(), job.caller(), mountPoints, job::checkCancelled));
+        new TrashScope(job.directory(), job.caller(), mountPoints, job::checkCancelled, claim));
   }
 }

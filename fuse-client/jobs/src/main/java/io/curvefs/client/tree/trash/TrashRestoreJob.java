@@ -1,7 +1,6 @@
 package io.curvefs.client.tree.trash;
 
 import io.curvefs.client.caller.JobCaller;
-import io.curvefs.client.caller.MountPoints.Access;
 import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -60,7 +59,7 @@ public record TrashRestoreJob(
   public void run(TreeJobContext job) throws IOException {
     run(
         job,
-        TrashListJob.finder(namespace, meta, job, selection, Access.WRITE),
+        TrashListJob.finder(namespace, meta, job, selection, TrashScope.Claim.DELETED),
         (path, reason) ->
             job.report(TreeProblem.newBuilder().setPath(path).setErrno(reason.code()).build()));
   }

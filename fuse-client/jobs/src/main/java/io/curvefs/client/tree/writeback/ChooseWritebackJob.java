@@ -2,8 +2,8 @@ package io.curvefs.client.tree.writeback;
 
 import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.DirectorySettings;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.meta.WritebackInheritance;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
@@ -53,7 +53,7 @@ public record ChooseWritebackJob(TreeServices mount, WritebackMode mode, boolean
 
   private boolean isInherited(Attributes directory) throws ErrorCodeException {
     return !directory.id().equals(InodeId.ROOT)
-        && WritebackInheritance.isEnabled(
+        && DirectorySettings.usesWriteback(
             new InodeId(directory.parent()), mount.namespace()::freshAttributes);
   }
 }

@@ -5,7 +5,7 @@ import io.curvefs.client.caller.MountPoints.Access;
 import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.job.MemoryAllowance;
-import io.curvefs.client.meta.WritebackInheritance;
+import io.curvefs.client.meta.DirectorySettings;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.proto.WritebackMode;
@@ -53,7 +53,8 @@ public final class UploadsJob {
     PendingUploadScan scan = new PendingUploadScan(mount, job, Access.READ);
     NamespaceClient namespace = mount.namespace();
     if (namespace.freshAttributes(job.directory()).isDirectory()) {
-      boolean enabled = WritebackInheritance.isEnabled(job.directory(), namespace::freshAttributes);
+      boolean enabled =
+          DirectorySettings.usesWriteback(job.directory(), namespace::freshAttributes);
       job.sendResult(
           WritebackResult.newBuilder()
               .setSetting(WritebackSetting.newBuilder().setEnabled(enabled).setMode(mode))

@@ -12,24 +12,30 @@ import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
+import io.curvefs.client.trash.TrashTotals;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.remove.RemoveJob;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.ChooseTrashRetention;
 import io.curvefs.proto.Deleter;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Quota;
 import io.curvefs.proto.RemoveTree;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.TrashListing;
 import io.curvefs.proto.TrashSelection;
+import io.curvefs.proto.TrashUsage;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -180,14 +186,17 @@ class TrashJobsTest {
   }
 
   @Test
-  void only_the_deleter_and_root_see_an_entry() throws IOException {
+  void the_owner_sees_who_deleted_an_entry_but_only_the_deleter_and_root_restore_it()
+      throws IOException {
     file(ALICE, top, "of-alice");
     unlink(BOB, top, "of-alice");
     file(ALICE, top, "unknown");
     mount.vfs.entries().unlink(top, name("unknown"));
     deleteNewFile(BOB, ROOT, "outside");
 
-    assertThat(list(ALICE, "")).isEmpty();
+    assertThat(list(ALICE, "")).containsExactly("/of-alice", "/unknown");
+    assertThat(lines(ALICE, select("")).get(0).getTrash().getDeleter().getUid())
+        .isEqualTo(BOB.uid());
     assertThat(restore(ALICE, select("/of-alice"))).containsExactly(ErrorCode.ENODATA.code());
     assertThat(list(BOB, "")).containsExactly("/of-alice");
     assertThat(list(new JobCaller(0, 0, null, 0, true), "")).isEmpty();
@@ -366,5 +375,114 @@ class TrashJobsTest {
     assertThatThrownBy(() -> restore(ALICE, select("")))
         .hasMessageContaining(ErrorCode.EDQUOT.text());
     assertThat(names(top)).isEmpty();
+  }
+
+  private TrashTotals empty(JobCaller caller, String path) throws IOException {
+    TreeJobContext job = new TreeJobContext(caller, top, 1);
+    job.run(new TrashEmptyJob(mount.namespace, mount.meta, select(path).build()));
+    return TrashEmptyJob.totals(job.progress().getCountsMap(), TrashEmptyJob.PURGED);
+  }
+
+  @Test
+  void a_user_empties_only_what_they_both_owned_and_deleted() throws IOException {
+    deleteNewFile(ALICE, top, "own");
+    file(ALICE, top, "lost");
+    unlink(BOB, top, "lost");
+    file(BOB, top, "taken");
+    unlink(ALICE, top, "taken");
+    deleteGeneration("f");
+    JobCaller rootInContainer = new JobCaller(0, 0, Set.of(), 0b11111, true);
+
+    assertThat(empty(BOB, "")).isEqualTo(TrashTotals.NONE);
+    assertThat(empty(rootInContainer, "")).isEqualTo(TrashTotals.NONE);
+    assertThat(empty(ALICE, "/own")).isEqualTo(new TrashTotals(1, 0, 0));
+    assertThat(empty(ALICE, "")).isEqualTo(new TrashTotals(1, 2, 0));
+
+    assertThat(list(JobCaller.ROOT, "")).containsExactly("/lost", "/taken");
+    assertThat(empty(JobCaller.ROOT, "").files()).isEqualTo(2);
+  }
+
+  @Test
+  void emptying_keeps_the_directories_through_which_others_restore() throws IOException {
+    InodeId outer = directory(ALICE, top, "outer", 0777);
+    InodeId inner = directory(ALICE, outer, "inner", 0777);
+    deleteNewFile(ALICE, inner, "a");
+    deleteNewFile(BOB, inner, "b");
+    deleteNewFile(BOB, inner, "c");
+    rmdir(ALICE, outer, "inner");
+    rmdir(ALICE, top, "outer");
+
+    assertThat(empty(ALICE, "")).isEqualTo(new TrashTotals(1, 0, 0));
+
+    assertThat(restore(BOB, select("/outer/inner/b"))).isEmpty();
+    assertThat(empty(BOB, "/outer/inner")).isEqualTo(new TrashTotals(1, 0, 0));
+    assertThat(empty(ALICE, "")).isEqualTo(new TrashTotals(0, 2, 0));
+  }
+
+  private void retain(JobCaller caller, InodeId directory, ChooseTrashRetention.Builder choice)
+      throws IOException {
+    new TreeJobContext(caller, directory, 1)
+        .run(new TrashRetentionJob(mount.vfs.trees(), choice.build()));
+  }
+
+  @Test
+  void a_shorter_retention_covers_what_owners_delete_below_the_directory_while_it_is_set()
+      throws IOException {
+    InodeId run = directory(ALICE, top, "run", 0777);
+    InodeId step = directory(ALICE, run, "step", 0777);
+    InodeId moved = directory(ALICE, run, "moved", 0777);
+    ChooseTrashRetention.Builder brief = ChooseTrashRetention.newBuilder().setSeconds(600);
+    deleteNewFile(ALICE, run, "before");
+    assertThatThrownBy(() -> retain(BOB, run, brief)).hasMessageContaining("owner");
+
+    retain(ALICE, run, brief);
+    deleteNewFile(ALICE, step, "unlinked");
+    file(ALICE, step, "replaced");
+    file(ALICE, top, "new");
+    as(ALICE, () -> mount.vfs.entries().rename(top, name("new"), step, name("replaced")));
+    file(ALICE, directory(ALICE, run, "tree", 0755), "batched");
+    RemoveTree remove = RemoveTree.newBuilder().setName(name("tree")).build();
+    as(
+        ALICE,
+        () ->
+            new TreeJobContext(ALICE, run, 1)
+                .run(new RemoveJob(mount.namespace, remove, (parent, entries) -> {})));
+    file(BOB, step, "of-bob");
+    unlink(ALICE, step, "of-bob");
+    mount.vfs.entries().rename(run, name("moved"), top, name("moved"));
+    deleteNewFile(ALICE, moved, "outside");
+    retain(ALICE, run, ChooseTrashRetention.newBuilder());
+    deleteNewFile(ALICE, step, "after");
+
+    Map<String, Long> seconds = new HashMap<>();
+    for (TreeProblem line : lines(ALICE, select("").addPaths(name("/run/tree")))) {
+      TrashListing entry = line.getTrash();
+      seconds.put(
+          line.getPath().toStringUtf8(),
+          (entry.getKeptUntilMillis() - entry.getRemovedMillis()) / 1000);
+    }
+    assertThat(seconds)
+        .isEqualTo(
+            Map.of(
+                "/run/step/unlinked", 600L,
+                "/run/step/replaced", 600L,
+                "/run/tree/batched", 600L,
+                "/run/tree", 3600L,
+                "/run/before", 3600L,
+                "/run/step/after", 3600L,
+                "/run/step/of-bob", 3600L,
+                "/moved/outside", 3600L));
+  }
+
+  @Test
+  void the_usage_of_the_trash_counts_what_the_caller_could_list() throws IOException {
+    deleteGeneration("f");
+    deleteNewFile(BOB, top, "b");
+    TrashUsageJob usage = new TrashUsageJob(mount.namespace, mount.meta);
+    TrashUsage alice = TrashUsage.newBuilder().setUid(ALICE.uid()).setInodes(3).build();
+
+    assertThat(usage.measure(new TreeJobContext(ALICE, top, 1))).containsExactly(alice);
+    assertThat(usage.measure(new TreeJobContext(JobCaller.ROOT, top, 1)))
+        .containsExactly(alice, TrashUsage.newBuilder().setUid(BOB.uid()).setInodes(1).build());
   }
 }

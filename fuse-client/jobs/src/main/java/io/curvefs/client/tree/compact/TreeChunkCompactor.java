@@ -1,48 +1,49 @@
-package io.curvefs.admin.check;
+package io.curvefs.client.tree.compact;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
-import io.curvefs.admin.inspect.UncachedMetadataReader;
-import io.curvefs.cli.parallel.OrderedTasks;
-import io.curvefs.cli.parallel.WorkerPool;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.MountPoints.Access;
 import io.curvefs.client.inspect.ParallelTreeLister;
 import io.curvefs.client.inspect.TaskProgressListener;
-import io.curvefs.client.job.JobReservation;
+import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.meta.bulk.InlineBlockDrain;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.tree.TaskGroup;
+import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
 import io.curvefs.objectstore.ObjectKeys;
-import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.SliceCopier;
-import io.curvefs.objectstore.s3.SourceBuckets;
+import io.curvefs.proto.ChunkFailure;
+import io.curvefs.proto.CompactionReport;
+import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReplaceExtents;
-import io.curvefs.runtime.time.Scheduler;
-import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.ImportedExtents;
+import io.curvefs.slice.ObjectCount;
 import io.curvefs.slice.ReferencedObjectSet;
 import io.curvefs.slice.SmallHoles;
 import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
 import java.util.ArrayList;
-import java.util.Collections;
-import java.util.EnumMap;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.concurrent.Semaphore;
-import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.LongFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -56,10 +57,10 @@ public final class TreeChunkCompactor {
   private static final int FAILURES_MAX = 100;
 
   /** Small files need many requests in flight, because each waits for a GET and a PUT. */
-  private static final int THREADS = 64;
+  public static final int THREADS = 64;
 
-  /** Limits the buffers of all threads. One chunk takes up to 24 MiB. */
-  private static final int MEMORY_BYTES = 96 << 20;
+  /** The job's count of the bytes that it has copied from import sources. */
+  public static final String MATERIALIZED_BYTES = "materialized_bytes";
 
   /** Failures that concern one object, so that other chunks can still be compacted. */
   private static final Set<ObjectStoreException.Kind> OBJECT_FAILURES =
@@ -69,31 +70,25 @@ public final class TreeChunkCompactor {
           ObjectStoreException.Kind.CHANGED,
           ObjectStoreException.Kind.ARCHIVED);
 
-  private static final long COUNTER_MAX = 0xFFFF_FFFFL;
-
-  public enum ChunkOutcome {
-    /** Already compact, or part of a snapshot, which is only ever materialized. */
+  /** See the counts of {@link CompactionReport}. */
+  private enum ChunkOutcome {
     COMPACT,
-    /** Rewritten, or would be in a dry run. */
     REWRITTEN,
-    /** Skipped, because another file references its objects and a rewrite would duplicate them. */
     SHARED,
-    /** Concurrently truncated, deleted or compacted. */
     CHANGED,
-    /** An object that it references is missing or damaged, or has changed in its source. */
     FAILED
   }
 
   /**
-   * Selects the chunks to rewrite besides the fragmented ones.
+   * Selects the chunks to rewrite.
    *
+   * @param fragmented the chunks that could have fewer objects
    * @param clones also fragmented chunks whose objects other files reference
    * @param materialize all chunks with imported data, which is copied into the bucket
    */
-  public record CompactionOptions(boolean clones, boolean materialize) {}
-
-  /** Why a chunk of a file could not be compacted. */
-  public record ChunkFailure(InodeId file, long offset, String reason) {}
+  public record CompactionOptions(boolean fragmented, boolean clones, boolean materialize) {
+    static final CompactionOptions ONLY_IMPORTED = new CompactionOptions(false, false, true);
+  }
 
   /**
    * The result for one chunk.
@@ -112,130 +107,126 @@ public final class TreeChunkCompactor {
     }
   }
 
-  private final UncachedMetadataReader reads;
-  private final ObjectStore store;
+  private final TreeJobContext job;
+  private final UncachedInodeReader reads;
+  private final CompactionStorage storage;
   private final @Nullable NamespaceClient namespace;
   private final @Nullable MetaClient meta;
   private final CompactionOptions options;
   private final TaskProgressListener progress;
   private final String fsUuid;
   private final SliceCopier copier;
-  private final Semaphore memory = new Semaphore(MEMORY_BYTES, true);
+  private final CopyMemoryLimiter memory;
+  private final TaskGroup tasks;
 
-  /**
-   * Starts at the current time, as the slice counters of mounts do, because a session ID may be
-   * reused.
-   */
-  private final AtomicLong counter = new AtomicLong(WallClock.SYSTEM.micros());
+  @GuardedBy("this")
+  private final CompactionReport.Builder report = CompactionReport.newBuilder();
 
-  private final Map<ChunkOutcome, Long> chunks = new EnumMap<>(ChunkOutcome.class);
-  private final List<ChunkFailure> failures = new ArrayList<>();
-  private ObjectCount before = ObjectCount.NONE;
-  private ObjectCount after = ObjectCount.NONE;
+  @GuardedBy("this")
+  private long chunksDone;
+
   private long files;
-  private long copiedBytes;
-  private long materializedBytes;
+  private long filesOfOthers;
+  private long unreadableDirectories;
   private long total;
 
   /**
+   * Creates a compactor for the files that a job's caller owns.
+   *
    * @param namespace a client with a session; null for a dry run
    */
   public TreeChunkCompactor(
-      UncachedMetadataReader reads,
-      ObjectStore store,
-      SourceBuckets sources,
+      TreeJobContext job,
+      UncachedInodeReader reads,
+      CompactionStorage storage,
       @Nullable NamespaceClient namespace,
       @Nullable MetaClient meta,
       CompactionOptions options,
       TaskProgressListener progress) {
+    this.job = job;
     this.reads = reads;
-    this.store = store;
+    this.storage = storage;
     this.namespace = namespace;
     this.meta = meta;
     this.options = options;
-    this.copier = new SliceCopier(sources::read);
+    this.copier = new SliceCopier(storage.sources());
     this.progress = progress;
     this.fsUuid = reads.fileSystem().getUuid();
+    this.memory = new CopyMemoryLimiter(job.reservation().allowance(0));
+    this.tasks = job.newGroup();
   }
 
-  /** Returns the number of regular files examined. */
-  public long files() {
-    return files;
-  }
-
-  public long chunks(ChunkOutcome result) {
-    return chunks.getOrDefault(result, 0L);
-  }
-
-  /** Returns the objects that all chunks referenced before the compaction. */
-  public ObjectCount before() {
-    return before;
-  }
-
-  public ObjectCount after() {
-    return after;
-  }
-
-  public long copiedBytes() {
-    return copiedBytes;
-  }
-
-  /** Returns the part of {@link #copiedBytes} that came from import sources. */
-  public long materializedBytes() {
-    return materializedBytes;
-  }
-
-  /** Returns the first {@link #FAILURES_MAX} failures. */
-  public List<ChunkFailure> failures() {
-    return Collections.unmodifiableList(failures);
-  }
-
-  /** Compacts a directory tree or a single file. */
-  public void run(Inode top) throws IOException {
-    try (WorkerPool threads = WorkerPool.forBucket(Scheduler.SYSTEM, THREADS)) {
-      OrderedTasks<ChunkCompactionResult> line = new OrderedTasks<>(threads, this::count);
-      if (top.getType() != FileType.DIRECTORY) {
-        total = ChunkLayout.chunkCount(top.getAllocated());
-        compact(List.of(top), line);
-      } else {
-        total = top.getId() == InodeId.ROOT.value() ? reads.count() : 0;
-        ParallelTreeLister.TreeVisitor<Inode> visitor =
-            new ParallelTreeLister.TreeVisitor<>() {
-              @Override
-              public Inode directory(Inode parent, ByteString name) {
-                return parent;
-              }
-
-              @Override
-              public void files(Inode parent, List<Inode> some) throws IOException {
-                compact(some, line);
-              }
-            };
-        new ParallelTreeLister<>(
-                reads, visitor, TaskProgressListener.NONE, JobReservation.unlimited())
-            .walk(new InodeId(top.getId()), top);
-      }
-      line.finish();
+  /** Compacts a directory tree or a single file, on the job's thread. */
+  public CompactionReport run(Inode top) throws IOException {
+    if (top.getType() != FileType.DIRECTORY) {
+      total = ChunkLayout.chunkCount(top.getAllocated());
+      compact(List.of(top), file -> ByteString.EMPTY);
+    } else {
+      total = top.getId() == InodeId.ROOT.value() ? reads.count() : 0;
+      new ParallelTreeLister<>(reads, new Walk(), TaskProgressListener.NONE, job.reservation())
+          .walk(new InodeId(top.getId()), ByteString.EMPTY);
+    }
+    tasks.join();
+    synchronized (this) {
+      return report
+          .setFiles(files)
+          .setFilesOfOthers(filesOfOthers)
+          .setUnreadableDirectories(unreadableDirectories)
+          .build();
     }
   }
 
-  private void compact(List<Inode> some, OrderedTasks<ChunkCompactionResult> line)
-      throws IOException {
+  /** Enters the directories that find(1) could, with -xdev. */
+  private final class Walk implements ParallelTreeLister.TreeVisitor<ByteString> {
+    private final Map<Long, ByteString> names = new HashMap<>();
+
+    @Override
+    public ByteString directory(ByteString parent, ByteString name) {
+      return FileNameCodec.join(parent, name);
+    }
+
+    @Override
+    public boolean includes(InodeId directory, ByteString name) {
+      return !job.caller().mountPoints().denies(directory, name, Access.ALL);
+    }
+
+    @Override
+    public boolean enter(ByteString path, Inode directory) {
+      int needed = JobCaller.READ | (directory.getEntries() > 0 ? JobCaller.SEARCH : 0);
+      boolean isReadable = job.caller().may(directory, needed);
+      unreadableDirectories += isReadable ? 0 : 1;
+      return isReadable;
+    }
+
+    @Override
+    public void listed(List<DirectoryEntry> entries) {
+      names.clear();
+      entries.forEach(entry -> names.put(entry.getDentry().getChild(), entry.getName()));
+    }
+
+    @Override
+    public void files(ByteString parent, List<Inode> some) throws IOException {
+      compact(some, file -> FileNameCodec.join(parent, names.getOrDefault(file, ByteString.EMPTY)));
+    }
+  }
+
+  private void compact(List<Inode> some, LongFunction<ByteString> paths) throws IOException {
+    job.checkCancelled();
     List<Inode> regular = some.stream().filter(file -> file.getType() == FileType.REGULAR).toList();
-    files += regular.size();
+    List<Inode> own = regular.stream().filter(file -> job.caller().owns(file.getUid())).toList();
+    files += own.size();
+    filesOfOthers += regular.size() - own.size();
     Set<Long> inSnapshots = new HashSet<>();
-    regular.stream()
+    own.stream()
         .filter(file -> file.getExtras().hasSnapshot())
         .forEach(file -> inSnapshots.add(file.getId()));
     reads.chunks(
-        regular, (file, chunk) -> consider(file, inSnapshots.contains(file.value()), chunk, line));
+        own,
+        (file, chunk) ->
+            consider(file, paths.apply(file.value()), inSnapshots.contains(file.value()), chunk));
   }
 
-  private void consider(
-      InodeId file,
-      boolean isInSnapshot,
-      IndexedChunk chunk,
-      OrderedTasks<ChunkCompactionResult> line)
+  private void consider(InodeId file, ByteString path, boolean isInSnapshot, IndexedChunk chunk)
       throws IOException {
     List<Extent> extents = chunk.getChunk().getExtentsList();
     List<Extent> visible = VisibleExtents.of(extents).flattened();
@@ -256,8 +247,9 @@ public final class TreeChunkCompactor {
     ChunkCompactionResult expected =
         new ChunkCompactionResult(
             ChunkOutcome.REWRITTEN, now, least, needsCopy ? bytes : 0, imported, null);
-    if (!dropsImported && !fillsHoles && (isInSnapshot || now.equals(least))) {
-      count(ChunkCompactionResult.unchanged(ChunkOutcome.COMPACT, now));
+    boolean isFragmented = fillsHoles || !(isInSnapshot || now.equals(least));
+    if (!dropsImported && !(options.fragmented && isFragmented)) {
+      count(path, ChunkCompactionResult.unchanged(ChunkOutcome.COMPACT, now));
       return;
     }
     // The mark outlives the clones and snapshots. It stays, so garbage collection still checks.
@@ -269,16 +261,16 @@ public final class TreeChunkCompactor {
             .setIndex(chunk.getIndex())
             .addAllBefore(extents)
             .addAllAfter(underlay);
-    line.add(
+    tasks.run(
         () -> {
           if (mayBeShared && reads.isSharedWithOthers(file, compacted)) {
-            return ChunkCompactionResult.unchanged(ChunkOutcome.SHARED, now);
+            count(path, ChunkCompactionResult.unchanged(ChunkOutcome.SHARED, now));
+          } else if (changing == null) {
+            count(path, expected);
+          } else {
+            NamespaceClient client = isInSnapshot ? changing.forSnapshotJob() : changing;
+            count(path, rewrite(client, replace, compacted, expected));
           }
-          if (changing == null) {
-            return expected;
-          }
-          return rewrite(
-              isInSnapshot ? changing.forSnapshotJob() : changing, replace, compacted, expected);
         });
   }
 
@@ -286,17 +278,26 @@ public final class TreeChunkCompactor {
     return extents.stream().mapToLong(Extent::getLength).sum();
   }
 
-  private void count(ChunkCompactionResult done) {
-    chunks.merge(done.result, 1L, Long::sum);
-    before = before.plus(done.before);
-    after = after.plus(done.after);
-    copiedBytes += done.copiedBytes;
-    materializedBytes += done.materializedBytes;
-    if (done.failure != null && failures.size() < FAILURES_MAX) {
-      failures.add(done.failure);
+  private synchronized void count(ByteString path, ChunkCompactionResult done) {
+    switch (done.result) {
+      case COMPACT -> report.setCompactChunks(report.getCompactChunks() + 1);
+      case REWRITTEN -> report.setRewrittenChunks(report.getRewrittenChunks() + 1);
+      case SHARED -> report.setSharedChunks(report.getSharedChunks() + 1);
+      case CHANGED -> report.setChangedChunks(report.getChangedChunks() + 1);
+      case FAILED -> report.setFailedChunks(report.getFailedChunks() + 1);
     }
-    progress.show(
-        "compacting chunks", chunks.values().stream().mapToLong(each -> each).sum(), total);
+    report
+        .setBeforeObjects(report.getBeforeObjects() + done.before.objects())
+        .setBeforeBytes(report.getBeforeBytes() + done.before.bytes())
+        .setAfterObjects(report.getAfterObjects() + done.after.objects())
+        .setAfterBytes(report.getAfterBytes() + done.after.bytes())
+        .setCopiedBytes(report.getCopiedBytes() + done.copiedBytes)
+        .setMaterializedBytes(report.getMaterializedBytes() + done.materializedBytes);
+    if (done.failure != null && report.getFailuresCount() < FAILURES_MAX) {
+      report.addFailures(done.failure.toBuilder().setPath(path));
+    }
+    job.count(MATERIALIZED_BYTES, done.materializedBytes);
+    progress.show("compacting chunks", ++chunksDone, total);
   }
 
   /**
@@ -316,7 +317,7 @@ public final class TreeChunkCompactor {
         if (visible.stream().anyMatch(InlineBlockDrain::mayBeInline)) {
           reads.awaitUploads(new InodeId(replace.getInode()));
         }
-        SliceId slice = SliceId.of(session, 1 + counter.getAndIncrement() % COUNTER_MAX);
+        SliceId slice = storage.sliceIds().next(session);
         written = SliceCopier.remap(visible, slice);
         copy(visible, slice);
       }
@@ -341,9 +342,12 @@ public final class TreeChunkCompactor {
 
   private void copy(List<Extent> visible, SliceId slice) throws IOException {
     int bytes = SliceCopier.memoryBytes(visible);
-    memory.acquireUninterruptibly(bytes); // every holder's requests have timeouts
+    memory.acquire(bytes);
     try {
-      copier.write(store, fsUuid, visible, slice, () -> {});
+      copier.write(storage.store(), fsUuid, visible, slice, job::checkCancelled);
+    } catch (ErrorCodeException cancelled) {
+      delete(SliceCopier.remap(visible, slice));
+      throw cancelled;
     } finally {
       memory.release(bytes);
     }
@@ -366,7 +370,11 @@ public final class TreeChunkCompactor {
             stored,
             0,
             0,
-            new ChunkFailure(file, (long) replace.getIndex() * ChunkLayout.CHUNK_BYTES, reason))
+            ChunkFailure.newBuilder()
+                .setInode(file.value())
+                .setOffset((long) replace.getIndex() * ChunkLayout.CHUNK_BYTES)
+                .setReason(reason)
+                .build())
         : ChunkCompactionResult.unchanged(ChunkOutcome.CHANGED, stored);
   }
 
@@ -375,6 +383,6 @@ public final class TreeChunkCompactor {
     ReferencedObjectSet.of(written)
         .forEach(
             (slice, block, length) -> keys.add(ObjectKeys.block(fsUuid, slice, block, length)));
-    store.delete(keys);
+    storage.store().delete(keys);
   }
 }

@@ -1,15 +1,14 @@
-package io.curvefs.admin.check;
+package io.curvefs.slice;
 
 import io.curvefs.proto.Extent;
-import io.curvefs.slice.ReferencedObjectSet;
 import java.util.List;
 
 /** A number of objects and their total size. */
 public record ObjectCount(long objects, long bytes) {
-  static final ObjectCount NONE = new ObjectCount(0, 0);
+  public static final ObjectCount NONE = new ObjectCount(0, 0);
 
   /** Counts the objects that extents reference. */
-  static ObjectCount of(List<Extent> extents) {
+  public static ObjectCount of(List<Extent> extents) {
     long[] sums = {0, 0};
     ReferencedObjectSet.of(extents)
         .forEach(
