@@ -11,5 +11,5 @@ is_kernel_flag() {
 }
 
 asks_for_access_times() {
-  [[ $1 =~ ^(atime|relatime|strictatime|diratime)$ ]]
+  [[ $1 =~ ^(strictatime|diratime)$ ]]
 }

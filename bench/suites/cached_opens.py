@@ -1,27 +1,37 @@
 """The rate of cached opens, and with --baseline the slowdown against another build, with its standard error.
 
-The builds take short alternating turns, on a new pair of mounts in each round.
+  opens  The builds take short alternating turns, on a new pair of mounts in each round.
+  epoch  Four threads read --files files from the page cache of a default mount, first with every access time due,
+         and then with none due. The reports start 2 s into the first epoch, so it must last longer to include their cost.
 """
 
 import math
+import os
 import random
 import statistics
 import time
 from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from harness.cluster import Mount
 from harness.fixture import Fixture
+from harness.host import require
 from harness.options import Parser
-from harness.workloads import Item, Load
+from harness.workloads import Item, Load, make_parents
 
-SMOKE = "--opens=64 --seconds=0"
+SMOKE = "--opens=64 --seconds=0 --files=40"
 FILES = 256
 FILE_BYTES = 4096
+OLD_ATIME = 1_000_000_000
+QUIET_SECONDS = 12  # after a change, until files are leased and the kernel may cache their names
 ROWS = {"1 thread": 1, "4 threads": 4}
 
 
 def add_options(parser: Parser) -> None:
     parser.set_defaults(rounds=8)
+    parser.parts("opens", "epoch")
+    parser.count("--files", 40_000, "files of an epoch")
     parser.count("--opens", 8000, "files that are opened and closed in one turn of a mount")
     parser.count("--seconds", 6, "duration of a row in each round", 0)
 
@@ -37,7 +47,50 @@ def alternate(load: Load, mounts: list[Mount], seconds: float) -> list[list[floa
     return durations
 
 
-def run(bench: Fixture) -> None:
+def make_due(path: Path) -> None:
+    os.utime(path, (OLD_ATIME, OLD_ATIME))
+
+
+def cache(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY | os.O_NOATIME)
+    os.read(descriptor, FILE_BYTES)
+    os.close(descriptor)
+
+
+def await_access_times(paths: list[Path]) -> None:
+    end = time.monotonic() + 60
+    for path in paths:
+        while path.stat().st_atime == OLD_ATIME:
+            require(time.monotonic() < end, f"the access time of {path} was not updated")
+            time.sleep(0.1)
+
+
+def epochs(bench: Fixture) -> None:
+    files = [Item(f"d{i // 1000}/f{i}", FILE_BYTES, i) for i in range(bench.options.files)]
+    load = Load(bench.host, random.Random(1).sample(files, len(files)), 4)
+    mounts = [bench.cluster(build).mount() for build in bench.builds]
+    for mount in mounts:
+        make_parents(mount.root, files)
+        with bench.store.undelayed():
+            Load(bench.host, files, 16).run("create", mount.root)
+        for _ in range(3):  # compiles the code of an epoch
+            load.run("read", mount.root)
+    for mount in bench.turns(mounts):
+        paths = [mount.root / file.path for file in files]
+        with ThreadPoolExecutor(16) as threads:
+            list(threads.map(make_due, paths))
+        time.sleep(0 if bench.options.smoke else QUIET_SECONDS)
+        for path in paths:
+            cache(path)
+        for row in "epoch, every atime due", "epoch, no atime due":
+            bench.expire_attributes()
+            with bench.measure(mount, row, "ops/s") as run:
+                run |= load.run("read", mount.root)
+            if mount is mounts[0]:
+                await_access_times(paths)
+
+
+def cached_opens(bench: Fixture) -> None:
     options = bench.options
     files = [Item(str(i), FILE_BYTES, i) for i in range(FILES)]
     opens = random.Random(1).choices(files, k=options.opens)
@@ -63,3 +116,10 @@ def run(bench: Fixture) -> None:
         bench.record(clusters[0], f"{row}: time", "% of baseline", 100 + statistics.mean(percents))
         if len(percents) > 1:
             bench.record(clusters[0], f"{row}: standard error", "%", statistics.stdev(percents) / math.sqrt(len(percents)))
+
+
+def run(bench: Fixture) -> None:
+    if "opens" in bench.options.only:
+        cached_opens(bench)
+    if "epoch" in bench.options.only:
+        epochs(bench)

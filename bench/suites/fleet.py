@@ -14,6 +14,8 @@ host-loss, and while they append to their logs. On a large machine, add --tls --
 
   import       One rank of each host reads --modules small files.
   dataset      All ranks list a directory of --samples files.
+  atime        Each host opens all these files from its cache, on the day when their access times are
+               due. The phase lasts until every host sees the new times. A baseline omits it.
   mkdir        All ranks create the same directory unless it exists.
   log          Each rank appends a line a second to its own file. The extents of each log are
                counted every 10 s.
@@ -56,6 +58,7 @@ from harness.host import BenchError, Host, install, require
 from harness.options import Parser, at_least
 
 SMOKE = "--tls --hosts=3 --per-process=2 --modules=10 --samples=20 --log-seconds=2"
+PARTS = "import dataset atime mkdir log shared-log checkpoint lock shared-lock host-loss leader-loss"
 RANKS = 8
 PAGE_ENTRIES = 2048
 LEASE_SECONDS = 10
@@ -75,9 +78,7 @@ def add_options(parser: Parser) -> None:
         return sorted(set(map(at_least(2), text.split(","))))
 
     parser.set_defaults(rounds=1, metaservers=3)
-    parser.parts(
-        "import", "dataset", "mkdir", "log", "shared-log", "checkpoint", "lock", "shared-lock", "host-loss", "leader-loss"
-    )
+    parser.parts(*PARTS.split())
     parser.add_argument("--hosts", type=sizes, default="100,1000", metavar="N,...", help="job sizes (%(default)s)")
     parser.count("--per-process", 1000, "hosts in one JVM")
     parser.count("--active", 50, "hosts of a JVM that work at once, except in races and logging")
@@ -191,6 +192,8 @@ class Job(System):
         if "dataset" in options.only:
             with self.phase("list the dataset", options.samples):
                 self.step("list", "dataset", options.samples, RANKS)
+        if "atime" in options.only and self.name == self.bench.builds[0].name:
+            self.update_access_times()
         if "mkdir" in options.only:
             with self.phase("same mkdir"):
                 self.step("mkdir", "output/run", together=True)
@@ -214,6 +217,19 @@ class Job(System):
                 self.step("save", "status", 1, together=True)
         if "leader-loss" in options.only:
             self.lose_leader()
+
+    def update_access_times(self) -> None:
+        samples = self.options.samples
+        self.step("age", samples, once=True)
+        time.sleep(UNLEASED_SECONDS)
+        self.step("cache-samples", samples)
+        before = self.server_counters()
+        with self.phase("access times"):
+            self.step("epoch", samples)
+            self.step("await-atimes", samples)
+        cost = self.server_counters() - before
+        for figure, count in ("reports", cost["RECORD_READS"]), ("Raft entries", cost["entries"]):
+            self.bench.record(self, f"{self.hosts:,} hosts, access times of {samples:,} files: {figure}", "in all", count)
 
     def log(self) -> None:
         with self.phase("log"):

@@ -1,4 +1,8 @@
-"""Duration of info, summary, fsck, gc, compact, clients, dump and load on many small files."""
+"""Duration of info, summary, fsck, gc, compact, clients, dump and load on many small files.
+
+The part 'unread' compares 'summary --unread' with 'find -atime' on a new mount, for a tree in which half of the files
+are old. A baseline runs only find.
+"""
 
 import json
 import os
@@ -17,6 +21,7 @@ LEAKED_OBJECTS, OVERWRITTEN_FILES = 1000, 100
 
 def add_options(parser: Parser) -> None:
     parser.set_defaults(rounds=1)
+    parser.parts("commands", "unread")
     parser.count("--files", 100_000, "files of 1 KiB", OVERWRITTEN_FILES)
 
 
@@ -55,7 +60,26 @@ def measure(bench: Fixture, build: Build, host: Host) -> None:
     timed("load", "load", FILE_SYSTEM, dump, "--take-over", *KEYS, on=bench.cluster(build, host=host, empty=True))
 
 
+def find_unread(bench: Fixture, build: Build, host: Host) -> None:
+    cluster, half = bench.cluster(build, host=host), bench.options.files // 2
+    writer = cluster.mount("cache_size=0")
+    with bench.store.undelayed():
+        for name, age_days in ("old", 200), ("new", 0):
+            create_in_bulk(cluster, writer.root / name, (f"part-{i // 1000}/file-{i % 1000}" for i in range(half)), 0, age_days)
+    writer.unmount()
+    root = cluster.mount("cache_size=0").root
+    with bench.measure(cluster, "find -atime", "s") as run:
+        found = charge(run, host.run("find", root, "-type", "f", "-atime", "+90", "-printf", "x"))
+    require(len(found) == half, f"find listed {len(found)} of {half} old files")
+    if build == bench.builds[0]:
+        with bench.measure(cluster, "summary --unread", "s", reference="find -atime") as run:
+            output = charge(run, cluster.curvefs("summary", FILE_SYSTEM, "--unread=90d", "--json"))
+        require(json.loads(output)["unread_files"] == half, f"summary did not count {half} old files: {output}")
+
+
 def run(bench: Fixture) -> None:
     for build in bench.turns(bench.builds):
-        with bench.host.scope() as host:
-            measure(bench, build, host)
+        for part, action in ("commands", measure), ("unread", find_unread):
+            if part in bench.options.only:
+                with bench.host.scope() as host:
+                    action(bench, build, host)

@@ -83,7 +83,7 @@ public final class ScriptedCluster {
     return new ScriptedCluster(simulation, servers, groups, periods, inBucket());
   }
 
-  private static CreateFsRequest.Builder inBucket() {
+  static CreateFsRequest.Builder inBucket() {
     return CreateFsRequest.newBuilder().setObjectStore(SimulatedBucket.CONFIG);
   }
 
@@ -100,7 +100,7 @@ public final class ScriptedCluster {
     run(servers, groups, inBucket(), script);
   }
 
-  private static void run(int servers, int groups, CreateFsRequest.Builder storage, Script script) {
+  static void run(int servers, int groups, CreateFsRequest.Builder storage, Script script) {
     try (Simulation simulation = new Simulation(1)) {
       simulation
           .driver()

@@ -175,7 +175,8 @@ public final class DumpCommand extends FileSystemArgumentCommand {
           unuploaded.add(entry);
         };
     try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("dump", rows.inodes())) {
-      new TreeDumper(tree, CheckedDump.counting(lines, inodes -> bar.show(inodes, "inodes")))
+      new TreeDumper(
+              header, tree, CheckedDump.counting(lines, inodes -> bar.show(inodes, "inodes")))
           .write();
     }
     return new DumpSummary(

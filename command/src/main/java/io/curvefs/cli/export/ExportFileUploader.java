@@ -11,8 +11,7 @@ import io.curvefs.objectstore.s3.S3TargetBucket.ObjectStamp;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.ByteBuffer;
-import java.nio.channels.FileChannel;
-import java.nio.file.LinkOption;
+import java.nio.channels.ReadableByteChannel;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -150,10 +149,7 @@ final class ExportFileUploader {
       throw new FileChangedException();
     }
     // Only an open is sure to see what other hosts have written, so it precedes the comparison.
-    try (FileChannel channel =
-        options.followLinks()
-            ? FileChannel.open(path)
-            : FileChannel.open(path, LinkOption.NOFOLLOW_LINKS)) {
+    try (ReadableByteChannel channel = NoAtimeChannel.open(path, options.followLinks())) {
       FileStatus opened = status(path);
       if (!opened.isSameInode(found)) {
         throw new FileChangedException();
@@ -184,12 +180,12 @@ final class ExportFileUploader {
   /** One attempt to upload an open file. */
   private final class FileUpload {
     private final Path path;
-    private final FileChannel channel;
+    private final ReadableByteChannel channel;
     private final FileStatus opened;
     private final String key;
     private long position;
 
-    FileUpload(Path path, FileChannel channel, FileStatus opened, String key) {
+    FileUpload(Path path, ReadableByteChannel channel, FileStatus opened, String key) {
       this.path = path;
       this.channel = channel;
       this.opened = opened;

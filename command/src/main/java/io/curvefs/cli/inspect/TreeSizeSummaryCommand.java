@@ -3,6 +3,7 @@ package io.curvefs.cli.inspect;
 import io.curvefs.admin.inspect.SessionlessFileSystemReader;
 import io.curvefs.admin.inspect.UncachedMetadataReader;
 import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.DurationFormat;
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;
@@ -12,9 +13,11 @@ import io.curvefs.client.inspect.UsageScan;
 import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.posix.AccessTimes;
 import io.curvefs.proto.SummarizeTree;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.UsageRecord;
+import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -65,6 +68,15 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
       description = "Divide the tree by subdirectory or by owner. Default: ${DEFAULT-VALUE}")
   private String by;
 
+  @Option(
+      names = "--unread",
+      paramLabel = "DURATION",
+      description =
+          "Also show the files that nobody has read or modified for so long, such as 90d, and sort by their size. At least 2d, because a read updates the access time once a day.")
+  private @Nullable String unread;
+
+  private int unreadSeconds;
+
   private final TreeUsage total = new TreeUsage("");
   private final ProgressLine bars = new ProgressLine();
   private long unreadable;
@@ -89,6 +101,13 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
     if (shownMax < 1) {
       throw new IllegalArgumentException("option --top=" + top + " must be 1 or more");
     }
+    unreadSeconds = unread == null ? 0 : DurationFormat.seconds("--unread", unread);
+    if (unread != null && unreadSeconds < 2 * AccessTimes.PERIOD_SECONDS) {
+      throw new IllegalArgumentException(
+          "option --unread="
+              + unread
+              + " must be at least 2d: a read updates the access time only once a day");
+    }
     MountedPath mounted = path == null ? detectMount(true) : null;
     try (bars) {
       if (mounted != null && lacksToken(mounted.mount())) {
@@ -100,7 +119,7 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
         scanWithToken();
       }
     }
-    UsageReport report = new UsageReport(total, displayPath(path), shownMax);
+    UsageReport report = new UsageReport(total, displayPath(path), shownMax, unread != null);
     if (json) {
       JsonObject described = new JsonObject().with("file_system", fileSystem());
       described.putAll(isByUser() ? report.usersToJson() : report.directoriesToJson());
@@ -139,7 +158,9 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
     try (AdminClient client = connect()) {
       UncachedMetadataReader reads =
           new UncachedMetadataReader(new SessionlessFileSystemReader(client, fileSystem()));
-      new UsageScan(reads, JobCaller.ROOT, this::add)
+      long unreadBefore =
+          UsageScan.unreadBefore(reads.fileSystem(), unreadSeconds, WallClock.SYSTEM.now());
+      new UsageScan(reads, JobCaller.ROOT, unreadBefore, this::add)
           .run(find(reads, path), bars::showTask, JobReservation.unlimited());
       if (showsTrash()) {
         trash = TrashSummary.withToken(this, reads, find(reads, path));
@@ -150,11 +171,16 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
   }
 
   private void scanInMount(Path tree) throws IOException {
+    SummarizeTree request = SummarizeTree.newBuilder().setUnreadSeconds(unreadSeconds).build();
     new JobResults<>(
             UsageRecord.parser(),
             this::add,
             counts -> bars.showTask("listing names", total.files() + total.directories(), 0))
-        .query(tree, TreeRequest.newBuilder().setSummarize(SummarizeTree.getDefaultInstance()));
+        .query(
+            tree,
+            unread == null
+                ? TreeRequest.newBuilder().setSummarize(request)
+                : TreeRequest.newBuilder().setSummarizeUnread(request));
   }
 
   private void reportUnreadable(String relative) {

@@ -18,6 +18,8 @@ final class TreeUsage {
   private long importedBytes;
   private long files;
   private long directories;
+  private long unreadBytes;
+  private long unreadFiles;
 
   TreeUsage(String name) {
     this.name = name;
@@ -53,6 +55,8 @@ final class TreeUsage {
     allocatedBytes += record.getAllocatedBytes();
     importedBytes += record.getImportedBytes();
     files += record.getFiles();
+    unreadBytes = UsageScan.saturatedAdd(unreadBytes, record.getUnreadBytes());
+    unreadFiles += record.getUnreadFiles();
     directories += record.getDirectory() && !isOwn ? 1 : 0;
   }
 
@@ -86,11 +90,25 @@ final class TreeUsage {
     return directories;
   }
 
-  /** Returns the subdirectories or users, largest first. */
+  /** Returns the total length of the unread files. */
+  long unreadBytes() {
+    return unreadBytes;
+  }
+
+  long unreadFiles() {
+    return unreadFiles;
+  }
+
+  /**
+   * Returns the subdirectories or users: those with the most unread bytes first, then the largest.
+   */
   List<TreeUsage> parts() {
     return parts.values().stream()
         .sorted(
-            Comparator.comparingLong(TreeUsage::bytes).reversed().thenComparing(TreeUsage::name))
+            Comparator.comparingLong(TreeUsage::unreadBytes)
+                .thenComparingLong(TreeUsage::bytes)
+                .reversed()
+                .thenComparing(TreeUsage::name))
         .toList();
   }
 }

@@ -13,7 +13,7 @@ import java.util.Map;
  *
  * @param shownMax the number of users, or of subdirectories for each directory
  */
-record UsageReport(TreeUsage total, String path, int shownMax) {
+record UsageReport(TreeUsage total, String path, int shownMax, boolean showsUnread) {
   static String below(String directory, String name) {
     return directory.endsWith("/") ? directory + name : directory + "/" + name;
   }
@@ -42,7 +42,10 @@ record UsageReport(TreeUsage total, String path, int shownMax) {
     return withSums(new JsonObject().with("path", path), total).with("users", described);
   }
 
-  private static JsonObject withSums(JsonObject described, TreeUsage sums) {
+  private JsonObject withSums(JsonObject described, TreeUsage sums) {
+    if (showsUnread) {
+      described.with("unread_bytes", sums.unreadBytes()).with("unread_files", sums.unreadFiles());
+    }
     return described
         .with("size_bytes", sums.bytes())
         .with("allocated_bytes", sums.allocatedBytes())
@@ -102,6 +105,9 @@ record UsageReport(TreeUsage total, String path, int shownMax) {
       headings.add("IMPORTED");
     }
     headings.addAll(List.of("FILES", "DIRECTORIES"));
+    if (showsUnread) {
+      headings.addAll(List.of("UNREAD", "UNREAD FILES"));
+    }
     headings.addAll(List.of(labels));
     return new TextTable(headings.toArray(String[]::new));
   }
@@ -115,6 +121,10 @@ record UsageReport(TreeUsage total, String path, int shownMax) {
     }
     cells.add(some.stream().mapToLong(TreeUsage::files).sum());
     cells.add(some.stream().mapToLong(TreeUsage::directories).sum());
+    if (showsUnread) {
+      cells.add(ByteSize.text(some.stream().mapToDouble(TreeUsage::unreadBytes).sum()));
+      cells.add(some.stream().mapToLong(TreeUsage::unreadFiles).sum());
+    }
     cells.addAll(List.of(labels));
     table.row(cells.toArray());
   }

@@ -23,6 +23,7 @@ import io.curvefs.proto.InodeFacts;
 import io.curvefs.proto.Quota;
 import io.curvefs.proto.QuotaLimits;
 import io.curvefs.proto.QuotaUse;
+import io.curvefs.proto.SummarizeTree;
 import io.curvefs.proto.TreeStatus;
 import io.curvefs.proto.UsageRecord;
 import java.io.IOException;
@@ -173,7 +174,7 @@ class InfoAndSummaryTest extends InspectionFixture {
     write(make(1000, root, "names-only", FileType.DIRECTORY, 0744), "file", random(1, 100));
     write(make(1000, root, "search-only", FileType.DIRECTORY, 0711), "file", random(1, 1000));
     make(1000, root, "empty", FileType.DIRECTORY, 0744);
-    TreeJob job = new SummaryJob(mount.meta);
+    TreeJob job = new SummaryJob(mount.meta, SummarizeTree.getDefaultInstance());
 
     List<UsageRecord> stranger = results(job, user(7), root, UsageRecord.parser());
     assertThat(stranger.stream().mapToLong(UsageRecord::getBytes).sum()).isEqualTo(1);

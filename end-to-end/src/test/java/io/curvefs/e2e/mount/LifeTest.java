@@ -146,14 +146,14 @@ class LifeTest {
       Shell.bash(dir, "echo by mount > by-mount");
       assertThat(cluster.directory().resolve("a log")).isNotEmptyFile();
       assertThat(flags(dir))
-          .contains("rw", "noatime", "nosymfollow")
-          .doesNotContain("nosuid", "nodev");
+          .contains("rw", "nosymfollow")
+          .doesNotContain("noatime", "nosuid", "nodev");
       String changes = "remount,ro,nodev,strictatime";
       assertThat(Shell.run("mount", "-t", "curvefs", "-o", changes, spec, dir).ok().err())
           .contains("warning: option strictatime has no effect");
       assertThat(flags(dir))
-          .contains("ro", "noatime", "nosymfollow", "nodev")
-          .doesNotContain("nosuid");
+          .contains("ro", "nosymfollow", "nodev")
+          .doesNotContain("noatime", "nosuid");
       unmountBy(dir, "umount", dir);
 
       Path fstab = cluster.directory().resolve("fstab");

@@ -367,6 +367,10 @@ public final class MountStartup {
     }
     resources.add(vfs.reads()::closeUnopened);
     resources.add(vfs.locks());
+    resources.add(vfs.accessTimes());
+    if (!options.updatesAccessTimes()) {
+      vfs.accessTimes().disable();
+    }
     resources
         .add(trees)
         .serve(vfs, options.sourcePolicy(), mounts, warmup::newSubmitJob, path.compactionStorage());

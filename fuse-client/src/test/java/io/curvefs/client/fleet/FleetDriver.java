@@ -5,6 +5,7 @@ import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.mount.options.MountOptions;
+import io.curvefs.client.vfs.OpenFlags;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.S3Location;
@@ -54,6 +55,7 @@ public final class FleetDriver {
   private static final int MODULES_PER_PACKAGE = 10;
   private static final int PREPARING_THREADS = 32;
   private static final int SAMPLE_SECONDS = 10;
+  private static final long OLD_ATIME = 1_000_000_000;
   private static final int FAILURES_LOGGED_MAX = 100;
   private static final int PR_FUTEX_HASH = 78;
   private static final int PR_FUTEX_HASH_SET_SLOTS = 1;
@@ -174,6 +176,10 @@ public final class FleetDriver {
           eachHost((host, number) -> host.close(host.lock(LOCK, FileLock.Type.EXCLUSIVE)));
       case "share" ->
           eachRank((host, rank) -> handles.put(rank, host.lock(LOCK, FileLock.Type.SHARED)));
+      case "age" -> ageSamples(arguments.nextInt());
+      case "cache-samples" -> readSamples(arguments.nextInt(), OpenFlags.NO_ATIME);
+      case "epoch" -> readSamples(arguments.nextInt(), OpenFlags.READ_ONLY);
+      case "await-atimes" -> awaitAccessTimes(arguments.nextInt());
       case "crash" -> hosts.remove(firstHost).crash();
       case "sessions" -> checkSessions();
       default -> throw new IllegalArgumentException("unknown step " + step);
@@ -228,8 +234,43 @@ public final class FleetDriver {
       host.ensureDirectory(module(i).getParent());
     }
     inParallel(modules, PREPARING_THREADS, i -> host.writeFile(module(i), content(i)));
-    inParallel(
-        samples, PREPARING_THREADS, i -> host.close(host.create(Path.of("dataset", i + ".tar"))));
+    inParallel(samples, PREPARING_THREADS, i -> host.close(host.create(sample(i))));
+  }
+
+  private void ageSamples(int samples) throws IOException {
+    FleetHost host = new FleetHost(observerMeta, MetaOptions.DEFAULTS, objects);
+    inParallel(samples, PREPARING_THREADS, i -> host.setAtime(sample(i), OLD_ATIME));
+  }
+
+  /** Each host reads all samples, and starts with another one. */
+  private void readSamples(int samples, int flags) {
+    eachHost(
+        (host, number) -> {
+          int first = new Random(number).nextInt(samples);
+          for (int i = 0; i < samples; i++) {
+            host.readCached(sample((first + i) % samples), flags);
+          }
+        });
+  }
+
+  /** Waits until every host sees every new access time, and so has nothing left to report. */
+  private void awaitAccessTimes(int samples) {
+    long deadline = System.nanoTime() + TimeUnit.MINUTES.toNanos(5);
+    eachHost(
+        (host, number) -> {
+          for (int i = 0; i < samples; i++) {
+            while (host.atimeSeconds(sample(i)) == OLD_ATIME) {
+              if (System.nanoTime() - deadline > 0) {
+                throw new IOException("the access time of " + sample(i) + " was not updated");
+              }
+              TimeUnit.MILLISECONDS.sleep(100);
+            }
+          }
+        });
+  }
+
+  private static Path sample(int number) {
+    return Path.of("dataset", number + ".tar");
   }
 
   /** One rank imports, because the kernel's caches would serve the others. */

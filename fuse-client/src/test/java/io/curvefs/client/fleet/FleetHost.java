@@ -33,6 +33,8 @@ import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.libc.LibC;
 import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.runtime.time.Scheduler;
@@ -186,6 +188,22 @@ final class FleetHost {
     } finally {
       vfs.handles().release(handle);
     }
+  }
+
+  /** Opens and closes a file, which is all that the mount sees of a read from the page cache. */
+  void readCached(Path path, int flags) throws IOException {
+    OpenResult opened = vfs.requests().open(resolve(path), flags, 1);
+    vfs.requests().finishOpen(opened, flags);
+    vfs.handles().release(opened.handle());
+  }
+
+  long atimeSeconds(Path path) throws IOException {
+    return vfs.attributes().get(resolve(path)).atimeSeconds();
+  }
+
+  void setAtime(Path path, long seconds) throws IOException {
+    SetAttributes.Builder set = SetAttributes.newBuilder().setInode(resolve(path).value());
+    vfs.attributes().set(set.setAtime(Timestamp.newBuilder().setSeconds(seconds)));
   }
 
   void close(long handle) throws IOException {

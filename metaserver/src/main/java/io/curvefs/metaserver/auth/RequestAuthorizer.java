@@ -77,6 +77,7 @@ public record RequestAuthorizer(
       case AWAIT_MAPPED_RECALL, AWAIT_UPLOAD_REQUESTS -> true; // only writers have recalls or marks
       case FENCE_SLICES, QUEUE_LEAKED_OBJECTS -> true;
       case RECORD_REUSE -> true; // vouches for writes to the volumes
+      case RECORD_READS -> false; // can only set an old access time to the present
       case VIEW -> true; // can release the view of a running snapshot
       case LOOKUP,
           GET_INODES,

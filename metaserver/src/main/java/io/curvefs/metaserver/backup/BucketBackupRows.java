@@ -108,6 +108,9 @@ public final class BucketBackupRows {
     if (stored.hasWritebackRetentionSeconds()) {
       allowed.setWritebackRetentionSeconds(stored.getWritebackRetentionSeconds());
     }
+    if (stored.hasReadsTrackedSince()) {
+      allowed.setReadsTrackedSince(stored.getReadsTrackedSince());
+    }
     if (stored.hasReadOnlyKeys()) {
       allowed.setReadOnlyKeys(BucketKeys.getDefaultInstance());
     }

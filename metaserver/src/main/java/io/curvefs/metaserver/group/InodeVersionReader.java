@@ -52,7 +52,9 @@ public final class InodeVersionReader {
    */
   private record Snapshot(long readTimestamp, BitSet linked, RangeVersions versions) {
     int bytes() {
-      return SNAPSHOT_BYTES + RUN_BYTES * versions.getLengthsCount();
+      return SNAPSHOT_BYTES
+          + RUN_BYTES * versions.getLengthsCount()
+          + Long.BYTES * versions.getReadDeltasCount();
     }
   }
 
@@ -86,6 +88,14 @@ public final class InodeVersionReader {
     return reply.build();
   }
 
+  /** Call it after a change that keeps an inode's version. */
+  void forget(int fileSystem, long inode) {
+    Snapshot dropped = snapshots.remove(new RangeKey(fileSystem, inode & -InodeRanges.SIZE));
+    if (dropped != null) {
+      cachedBytes.addAndGet(-dropped.bytes());
+    }
+  }
+
   private static boolean isValid(InodeRange range) {
     return range.getFirst() >= 0
         && range.getFirst() % InodeRanges.SIZE == 0
@@ -114,6 +124,7 @@ public final class InodeVersionReader {
   private Snapshot scan(RangeKey range) {
     long readTimestamp = leases.readTimestamp();
     long[] versions = new long[InodeRanges.SIZE];
+    long[] reads = new long[InodeRanges.SIZE];
     BitSet linked = new BitSet(InodeRanges.SIZE);
     byte[] key = RowKeys.inode(range.fileSystem, range.first);
     for (RowView.Row row : rows.scan(Arrays.copyOf(key, key.length - 1), null, InodeRanges.SIZE)) {
@@ -122,9 +133,12 @@ public final class InodeVersionReader {
         int offset = (int) (RowKeys.inodeOf(row.key()) - range.first);
         linked.set(offset);
         versions[offset] = ProtobufFieldReader.of(inode, Inode.VERSION_FIELD_NUMBER);
+        long atime = ProtobufFieldReader.seconds(inode, Inode.ATIME_FIELD_NUMBER);
+        reads[offset] =
+            atime > ProtobufFieldReader.seconds(inode, Inode.CTIME_FIELD_NUMBER) ? atime : 0;
       }
     }
-    return new Snapshot(readTimestamp, linked, runsOf(versions));
+    return new Snapshot(readTimestamp, linked, runsOf(versions, reads));
   }
 
   /** Whether a stored inode has a name and no pending mark. */
@@ -133,13 +147,19 @@ public final class InodeVersionReader {
         && ProtobufFieldReader.of(inode, Inode.PENDING_FIELD_NUMBER) == 0;
   }
 
-  private static RangeVersions runsOf(long[] versions) {
+  private static RangeVersions runsOf(long[] versions, long[] reads) {
+    boolean hasReads = Arrays.stream(reads).anyMatch(seconds -> seconds != 0);
     RangeVersions.Builder runs = RangeVersions.newBuilder();
     int start = 0;
     for (int end = 1; end <= versions.length; end++) {
-      if (end == versions.length || versions[end] != versions[start]) {
+      if (end == versions.length
+          || versions[end] != versions[start]
+          || reads[end] != reads[start]) {
         runs.addLengths(end - start)
             .addDeltas(versions[start] - (start == 0 ? 0 : versions[start - 1]));
+        if (hasReads) {
+          runs.addReadDeltas(reads[start] - (start == 0 ? 0 : reads[start - 1]));
+        }
         start = end;
       }
     }

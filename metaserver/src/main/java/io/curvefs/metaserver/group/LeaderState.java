@@ -12,6 +12,7 @@ import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.session.MergeGrace;
 import io.curvefs.metaserver.session.RecallCounters;
 import io.curvefs.metaserver.session.RecentChanges;
+import io.curvefs.metaserver.session.RecentReads;
 import io.curvefs.metaserver.session.RecentRefusals;
 import io.curvefs.metaserver.session.RemovedNameDeadlines;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
@@ -70,6 +71,8 @@ public final class LeaderState {
   private final UploadWaiters uploadWaiters = new UploadWaiters();
   private final UploadRequests uploadRequests;
   private final InodeVersionReader versions;
+  private final RecentReads recentReads;
+  private final ReadBatcher readBatcher;
   private final KernelNameDeadlines kernelNames;
   private final RemovedNameDeadlines removedNames;
 
@@ -159,6 +162,8 @@ public final class LeaderState {
     this.notices = new ChangeNotices(term, periods.metadata(), opens, scheduler::nanoTime, recalls);
     this.mergeGrace = new MergeGrace(opens, scheduler::nanoTime);
     this.versions = new InodeVersionReader(rows, leases);
+    this.recentReads = new RecentReads(term, leases, scheduler);
+    this.readBatcher = new ReadBatcher(scheduler, versions, recentReads);
     for (RowView.Row row : rows.scan(RowKeys.prepared(), null, Integer.MAX_VALUE)) {
       PreparedTransaction part = row.parse(PreparedTransaction.parser());
       prepared(
@@ -211,6 +216,14 @@ public final class LeaderState {
 
   public InodeLeaseTable leases() {
     return leases;
+  }
+
+  public RecentReads recentReads() {
+    return recentReads;
+  }
+
+  public ReadBatcher readBatcher() {
+    return readBatcher;
   }
 
   public InodeVersionReader versions() {

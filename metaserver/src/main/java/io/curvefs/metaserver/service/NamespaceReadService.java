@@ -121,6 +121,9 @@ record NamespaceReadService(
     if (request.hasAwaitUploads() || request.hasAwaitUploadRequests() || request.hasListPending()) {
       return pendingWrites.handle(group, leadership, request);
     }
+    if (request.hasRecordReads()) {
+      return AccessTimeService.handle(group, leadership, request, readers);
+    }
     if (request.hasFenceSlices() || request.hasQueueLeakedObjects()) {
       return LeakedObjectService.handle(group, leadership, request);
     }
@@ -304,6 +307,7 @@ record NamespaceReadService(
           QUEUE_LEAKED_OBJECTS,
           COMPARE_REUSE,
           RECORD_REUSE,
+          RECORD_READS,
           GET_LOST_REPLY,
           AWAIT_MAPPED_RECALL,
           AWAIT_UPLOADS,
@@ -351,6 +355,7 @@ record NamespaceReadService(
           QUEUE_LEAKED_OBJECTS,
           COMPARE_REUSE,
           RECORD_REUSE,
+          RECORD_READS,
           GET_LOST_REPLY,
           AWAIT_MAPPED_RECALL,
           AWAIT_UPLOADS,

@@ -173,6 +173,9 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
                 }
               }
               ChangeNoticeService.addNotices(group, leadership, request.getTarget(), reply);
+              if (request.hasReceivedReads()) {
+                leadership.recentReads().addTo(reply, request, renewal.isNew());
+              }
               reply.setRecallHasChange(forget.hasChange());
               reply.setHasDelayed(leadership.takeHasDelayed(session));
               return CompletableFuture.completedFuture(

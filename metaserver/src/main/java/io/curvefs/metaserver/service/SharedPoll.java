@@ -61,14 +61,16 @@ public final class SharedPoll {
     }
     SharedPoll poll = new SharedPoll(scheduler, request.getPartsCount());
     for (SharedPollPart part : request.getPartsList()) {
-      KeepOpenRequest single =
+      KeepOpenRequest.Builder single =
           KeepOpenRequest.newBuilder()
               .setTarget(request.getTarget().toBuilder().setGroup(part.getGroup()))
               .setTerm(part.getTerm())
-              .setWaitMillis(request.getWaitMillis())
-              .build();
+              .setWaitMillis(request.getWaitMillis());
+      if (part.hasReceivedReads()) {
+        single.setReceivedReads(part.getReceivedReads());
+      }
       handler
-          .handle(single, poll.ended::isDone)
+          .handle(single.build(), poll.ended::isDone)
           .whenComplete((reply, failure) -> poll.add(result(part.getGroup(), reply, failure)));
     }
     return poll.ended.thenApply(done -> poll.response());

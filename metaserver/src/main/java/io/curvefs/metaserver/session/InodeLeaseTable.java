@@ -11,8 +11,10 @@ import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.Collection;
 import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -239,6 +241,32 @@ public final class InodeLeaseTable {
       return false;
     }
     return ranges.addLease(file, holder.index);
+  }
+
+  /** Groups the leased ones of some inodes by the indexes of their possible holders. */
+  synchronized Map<BitSet, List<Long>> byHolders(int fileSystem, List<Long> inodes) {
+    Map<BitSet, List<Long>> grouped = new LinkedHashMap<>();
+    for (long inode : inodes) {
+      FileKey file = new FileKey(fileSystem, new InodeId(inode));
+      InodeRangeLeaseHolders range = ranges.get(RangeKey.of(file));
+      int offset = LeasedRanges.offsetInRange(file);
+      if (range != null && range.isLeasedByOthers(offset, -1)) {
+        BitSet indexes = new BitSet();
+        range.collectHolders(offset, indexes);
+        grouped.computeIfAbsent(indexes, same -> new ArrayList<>()).add(inode);
+      }
+    }
+    return grouped;
+  }
+
+  /** Returns the index of a session among the holders, or -1 if it has no lease. */
+  synchronized int indexOf(SessionId session) {
+    LeaseHolder holder = holders.get(session);
+    return holder == null ? -1 : holder.index;
+  }
+
+  synchronized int holderCount() {
+    return holders.all().size();
   }
 
   /** Returns how often the whole table has been scanned. */

@@ -8,6 +8,7 @@ import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.SplitKeys;
 import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.posix.AccessTimes;
 import io.curvefs.proto.CreatePartition;
 import io.curvefs.proto.Decision;
 import io.curvefs.proto.DropFileSystem;
@@ -23,6 +24,7 @@ import io.curvefs.proto.Partition;
 import io.curvefs.proto.PrepareTransaction;
 import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.proto.ReclaimOrphans;
+import io.curvefs.proto.RecordReads;
 import io.curvefs.proto.RemoveGarbageRows;
 import io.curvefs.proto.SealGroup;
 import io.curvefs.proto.Timestamp;
@@ -94,6 +96,7 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
           ReuseRows.update(rows, entry.getUpdateReuse());
           yield applied();
         }
+        case RECORD_READS -> recordReads(entry.getRecordReads(), entry.getTime(), rows);
         case FENCE_SMALL_WRITES -> {
           SmallWritesFence.raise(rows, entry.getFenceSmallWrites());
           yield applied();
@@ -425,6 +428,19 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
     return inode.getPendingTruncationsCount() > 0
         ? ReplyCache.outcome(Outcome.Kind.MORE)
         : applied();
+  }
+
+  /** Ignores transaction locks: no precondition depends on an access time. */
+  private static Outcome recordReads(RecordReads reads, Timestamp time, WriteSet rows) {
+    Timestamp second = Timestamp.newBuilder().setSeconds(time.getSeconds()).build();
+    for (long id : reads.getInodesList()) {
+      byte[] key = RowKeys.inode(reads.getFileSystem(), id);
+      Inode inode = rows.get(key, Inode.parser());
+      if (inode != null && AccessTimes.isDue(inode, time.getSeconds())) {
+        rows.put(key, inode.toBuilder().setAtime(second));
+      }
+    }
+    return applied();
   }
 
   private static Outcome removeGarbageRows(RemoveGarbageRows forget, WriteSet rows) {

@@ -81,6 +81,9 @@ record FileEffectApplier(
     if (set.hasAtime()) {
       inode.setAtime(set.getAtime());
     }
+    if (set.getAtimeIsExact()) {
+      inode.getExtrasBuilder().setAtimeIsExact(true);
+    }
     if (set.hasMtime()) {
       inode.setMtime(set.getMtime());
     }

@@ -205,6 +205,9 @@ public final class PagedRowScanner {
   public ReadReply shared(GetShared get) throws ErrorCodeException {
     long except = get.getExceptInode();
     requireAtMost(SLICES_MAX, get.getSlicesCount(), "slices");
+    if (get.getListHolders()) {
+      return SharedSliceIndex.listHolders(rows, fileSystem, get.getSlicesList(), EXTENTS_MAX);
+    }
     ParticipateReply answer =
         SharedSliceIndex.findReferenced(
             rows,

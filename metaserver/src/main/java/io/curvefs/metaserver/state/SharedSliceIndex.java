@@ -6,7 +6,9 @@ import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.ChunkOrBuilder;
 import io.curvefs.proto.GetSharedSlices;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.ParticipateReply;
+import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.Slice;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.nio.ByteBuffer;
@@ -95,6 +97,41 @@ public final class SharedSliceIndex {
       }
     }
     return reply.build();
+  }
+
+  /** See {@code GetShared.list_holders}. The reply ends with the slice that fills it. */
+  static ReadReply listHolders(RowView rows, int fileSystem, List<Slice> slices, int holdersMax) {
+    ReadReply.Builder reply = ReadReply.newBuilder();
+    int processed = 0;
+    while (processed < slices.size() && reply.getHoldersCount() < holdersMax) {
+      addHolders(rows, fileSystem, slices.get(processed++), holdersMax, reply);
+    }
+    return reply.setIdsProcessed(processed).build();
+  }
+
+  /** Beyond the maximum, inode 0 stands for the other holders. */
+  private static void addHolders(
+      RowView rows, int fileSystem, Slice slice, int holdersMax, ReadReply.Builder reply) {
+    byte[] prefix = RowKeys.sharedSlice(fileSystem, slice.getId());
+    int onlyInSnapshots = slice.getBlocks();
+    byte[] after = null;
+    for (int limit = 2, seen = 0; seen < holdersMax; seen += limit, limit = ROWS_PER_SCAN) {
+      List<RowView.Row> some = rows.scan(prefix, after, limit);
+      for (RowView.Row row : some) {
+        long id = RowKeys.inodeOfSharedSlice(row.key());
+        Inode inode = rows.get(RowKeys.inode(fileSystem, id), Inode.parser());
+        if (inode != null) {
+          int blocks = row.parse(Slice.parser()).getBlocks();
+          reply.addHoldersBuilder().setSlice(slice.getId()).setInode(id).setBlocks(blocks);
+          onlyInSnapshots &= inode.getExtras().hasSnapshot() ? -1 : ~blocks;
+        }
+        after = row.key();
+      }
+      if (some.size() < limit || onlyInSnapshots == 0) {
+        return;
+      }
+    }
+    reply.addHoldersBuilder().setSlice(slice.getId()).setBlocks(onlyInSnapshots);
   }
 
   private static int used(RowView rows, int fileSystem, Slice slice, LongPredicate inodes) {

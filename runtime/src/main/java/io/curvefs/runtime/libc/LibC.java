@@ -21,6 +21,7 @@ public interface LibC {
   /** Without O_CREAT: opens a block device only if it is not mounted or claimed. */
   int O_EXCL = 0x80;
 
+  int O_NOATIME = 0x40000;
   int O_CLOEXEC = 0x80000;
 
   int F_SETFL = 4;

@@ -57,7 +57,7 @@ public record CheckedDump(
    */
   public static CheckedDump ofRows(DumpHeader header, NamespaceRows rows, LongConsumer progress)
       throws IOException {
-    EntrySource source = entries -> new TreeDumper(rows, entries).write();
+    EntrySource source = entries -> new TreeDumper(header, rows, entries).write();
     Survey survey = new Survey();
     DumpTotals.TotalsAccumulator totals = new DumpTotals.TotalsAccumulator();
     try {

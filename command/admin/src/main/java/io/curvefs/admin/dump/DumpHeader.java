@@ -19,6 +19,8 @@ import org.jspecify.annotations.Nullable;
  * @param release the ID of the release of its objects; null if the file system still owned them
  * @param sources the import sources
  * @param writebackRetentionSeconds null for the default
+ * @param readsTrackedSince see {@code FileSystem.reads_tracked_since}; null if reads did not update
+ *     access times. A parsed header has 0, because a dump has the access times that programs see
  */
 public record DumpHeader(
     String name,
@@ -32,7 +34,8 @@ public record DumpHeader(
     int nextSession,
     @Nullable String release,
     List<DumpedSource> sources,
-    @Nullable Integer writebackRetentionSeconds) {
+    @Nullable Integer writebackRetentionSeconds,
+    @Nullable Long readsTrackedSince) {
   /** The version that dumps are written in. All earlier ones can be loaded. */
   static final int VERSION_MAX = 6;
 
@@ -67,7 +70,8 @@ public record DumpHeader(
         fileSystem.getSourcesList().stream().map(DumpedSource::of).toList(),
         fileSystem.hasWritebackRetentionSeconds()
             ? Integer.valueOf(fileSystem.getWritebackRetentionSeconds())
-            : null);
+            : null,
+        fileSystem.hasReadsTrackedSince() ? Long.valueOf(fileSystem.getReadsTrackedSince()) : null);
   }
 
   /** Returns the sources whose keys must be given again after a load into this bucket. */

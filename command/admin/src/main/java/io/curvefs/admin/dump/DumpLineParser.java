@@ -84,7 +84,8 @@ final class DumpLineParser {
         json.path("sources").valueStream().map(each -> new DumpLineParser(each).source()).toList(),
         json.has("writeback_retention_seconds")
             ? Integer.valueOf((int) number("writeback_retention_seconds", Integer.MAX_VALUE))
-            : null);
+            : null,
+        json.has("tracks_reads") && flag("tracks_reads") ? Long.valueOf(0) : null);
   }
 
   private DumpHeader.DumpedBucket bucket() {

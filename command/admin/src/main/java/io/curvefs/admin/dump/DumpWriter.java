@@ -66,6 +66,9 @@ public final class DumpWriter {
     if (header.writebackRetentionSeconds() != null) {
       line.raw("writeback_retention_seconds", header.writebackRetentionSeconds());
     }
+    if (header.readsTrackedSince() != null) {
+      line.raw("tracks_reads", true);
+    }
     if (header.release() != null) {
       line.text("release", header.release());
     }

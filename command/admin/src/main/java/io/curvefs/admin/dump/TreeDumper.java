@@ -7,6 +7,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
+import io.curvefs.posix.AccessTimes;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.Extent;
@@ -46,6 +47,7 @@ public final class TreeDumper {
 
   private final NamespaceRows rows;
   private final HeldTrash trash;
+  private final long readsTrackedSince;
   private final CheckedDump.EntryConsumer entries;
   private final Deque<DirectoryCursor> directoryStack = new ArrayDeque<>();
   private final Set<InodeId> stackedDirectories = new HashSet<>();
@@ -58,7 +60,8 @@ public final class TreeDumper {
 
   private record PendingLinks(ByteString firstPath, int namesLeft) {}
 
-  public TreeDumper(NamespaceRows rows, CheckedDump.EntryConsumer entries) {
+  public TreeDumper(DumpHeader header, NamespaceRows rows, CheckedDump.EntryConsumer entries) {
+    this.readsTrackedSince = Objects.requireNonNullElse(header.readsTrackedSince(), 0L);
     this.rows = rows;
     this.trash = new HeldTrash(rows);
     this.entries = entries;
@@ -114,7 +117,7 @@ public final class TreeDumper {
       throw new IOException(
           "the metadata is damaged: it is not a tree at " + FileNameCodec.of(path));
     }
-    entries.accept(new DumpEntry.InodeEntry(path, inode));
+    entries.accept(new DumpEntry.InodeEntry(path, AccessTimes.shown(inode, readsTrackedSince)));
     if (inode.getType() == FileType.REGULAR) {
       writeExtents(path, inode);
     }

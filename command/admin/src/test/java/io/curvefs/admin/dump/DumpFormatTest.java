@@ -81,6 +81,7 @@ class DumpFormatTest {
           77,
           "00112233aabbccdd",
           List.of(),
+          null,
           null);
 
   private static final ByteString ACL =
@@ -191,6 +192,7 @@ class DumpFormatTest {
             77,
             null,
             List.of(),
+            null,
             null);
 
     byte[] dump = write(header, List.of(ROOT));
@@ -227,6 +229,7 @@ class DumpFormatTest {
             77,
             null,
             sources,
+            null,
             null);
 
     byte[] dump = write(header, List.of(ROOT));
@@ -260,6 +263,7 @@ class DumpFormatTest {
             77,
             null,
             List.of(DumpedSource.of(source.build())),
+            null,
             null);
 
     assertThat(reader(write(header, List.of(ROOT))).header().sources())
@@ -288,6 +292,7 @@ class DumpFormatTest {
             77,
             null,
             List.of(source),
+            null,
             null);
     Inode.Builder file = inode(FileType.REGULAR).setLength(70 << 20);
     file.getExtrasBuilder().getImportedBuilder().setKeyHash(-2).setVersionHash(3).setModified(true);

@@ -189,23 +189,23 @@ class DumpSnapshotRowStoreTest {
           rows.stream()
               .filter(row -> cut.prefixes().stream().anyMatch(row.getKey()::startsWith))
               .toList());
-      DumpWriter writer =
-          new DumpWriter(
-              bytes,
-              new DumpHeader(
-                  "a",
-                  uuid,
-                  uuid,
-                  Timestamp.getDefaultInstance(),
-                  null,
-                  0,
-                  false,
-                  0,
-                  0,
-                  null,
-                  List.of(),
-                  null));
-      new TreeDumper(cut.resolveTransactions(), writer::add).write();
+      DumpHeader header =
+          new DumpHeader(
+              "a",
+              uuid,
+              uuid,
+              Timestamp.getDefaultInstance(),
+              null,
+              0,
+              false,
+              0,
+              0,
+              null,
+              List.of(),
+              null,
+              null);
+      DumpWriter writer = new DumpWriter(bytes, header);
+      new TreeDumper(header, cut.resolveTransactions(), writer::add).write();
       writer.end();
     }
     DumpReader reader = new DumpReader("it", new ByteArrayInputStream(bytes.toByteArray()));

@@ -74,6 +74,8 @@ public final class TreeProtocol {
         || request.hasSummarizeTrash()
         || request.getMaterialize().getDryRun()
         || request.hasSummarize()
+        || request.hasSummarizeUnread()
+        || request.hasMeasureSnapshot()
         || request.hasDescribeInode()
         || request.hasFindUploads()
         || request.hasFindOwnLosses()

@@ -213,6 +213,14 @@ public record Attributes(
         pending);
   }
 
+  /** Returns a copy with another access time. */
+  public Attributes withAtime(long seconds) {
+    Timestamp mtime = Timestamp.newBuilder().setSeconds(mtimeSeconds).setNanos(mtimeNanos).build();
+    SetAttributes set =
+        SetAttributes.newBuilder().setAtime(Timestamp.newBuilder().setSeconds(seconds)).build();
+    return with(nlink, length, allocated, mtime, null, set);
+  }
+
   private Attributes with(
       int newNlink,
       long newLength,

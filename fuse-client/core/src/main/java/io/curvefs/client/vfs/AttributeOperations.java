@@ -74,7 +74,7 @@ public final class AttributeOperations {
   private Attributes record(Attributes current) {
     Attributes attributes = files.pageCache.reported(current);
     staleReads.recordAttributes(attributes);
-    return attributes;
+    return files.accessTimes.show(attributes);
   }
 
   /**
@@ -86,6 +86,7 @@ public final class AttributeOperations {
   public Attributes set(SetAttributes.Builder set) throws IOException {
     options.requireWritable();
     InodeId inode = new InodeId(set.getInode());
+    files.accessTimes.beforeSet(set);
     if (!set.hasLength()) {
       FileIo open = files.find(inode);
       if (open == null) {

@@ -47,6 +47,9 @@ final class FileHandle {
   /** Whether it is counted in the file's {@code Updaters}. */
   volatile boolean isUpdater;
 
+  /** Whether it keeps the access time current. O_NOATIME does not survive a restart. */
+  volatile boolean countsAsRead;
+
   FileHandle(
       SharedFileState file,
       CachedHandle cached,
@@ -64,6 +67,7 @@ final class FileHandle {
     this.refusesWrites = refusesWrites;
     this.isWatchedReader = isInherited && saved != null && saved.mayRead();
     this.isUpdater = isInherited && saved != null && saved.isUpdater();
+    this.countsAsRead = saved != null && saved.mayRead();
     this.failuresAtOpen = isInherited ? 0 : data.failures();
     this.inheritsLoss = isInherited && saved != null && saved.hasLostData();
     if (saved != null && saved.hasWritten()) {

@@ -202,6 +202,7 @@ public final class FileRequests {
     }
     files.remoteChanges.onOpened(open, reply.keepPages());
     files.extensions.onOpened(open);
+    files.accessTimes.onOpened(open, flags);
     return reply;
   }
 
@@ -249,6 +250,9 @@ public final class FileRequests {
   public void read(Io read, ByteBuffer dst) throws IOException {
     if (skipsOpens()) {
       vfs.reads().readUnopened(read.inode, read.offset, dst);
+      if (!read.has(OpenFlags.NO_ATIME)) {
+        files.accessTimes.onRead(read.inode);
+      }
     } else if (read.usesPageCache) {
       beforeRead(read, dst.remaining());
       vfs.reads().readPages(read.handle, read.offset, dst);

@@ -179,7 +179,13 @@ public final class OpenDirectories {
         ENTRIES_AFTER_SEEK,
         (name, inode, type, next) -> {
           Attributes attributes = attributes(stream, name, inode);
-          boolean taken = visitor.visit(name, inode, type, next, attributes);
+          boolean taken =
+              visitor.visit(
+                  name,
+                  inode,
+                  type,
+                  next,
+                  attributes == null ? null : files.accessTimes.show(attributes));
           if (taken && attributes != null) {
             staleReads.recordAttributes(attributes);
             recorded.add(attributes);

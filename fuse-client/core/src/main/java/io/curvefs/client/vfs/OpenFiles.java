@@ -35,6 +35,7 @@ final class OpenFiles {
   final PageCache pageCache;
   final RemoteChanges remoteChanges;
   final ExtensionRecalls extensions;
+  final AccessTimeTracker accessTimes;
   private final NamespaceClient namespace;
   private final MetaClient meta;
   private final FileIoProvider data;
@@ -89,6 +90,7 @@ final class OpenFiles {
     this.handles = new HandleTable<>(state);
     this.extensions = new ExtensionRecalls(namespace, meta, pageCache);
     this.remoteChanges = new RemoteChanges(namespace, meta, this);
+    this.accessTimes = new AccessTimeTracker(namespace, meta, this);
     FileHandleRecord.inherit(state).forEach(this::inherit);
   }
 
@@ -218,6 +220,14 @@ final class OpenFiles {
         .filter(handle -> handle.saved != null && matches.test(handle.saved))
         .map(handle -> handle.data.inode())
         .collect(Collectors.toCollection(LinkedHashSet::new));
+  }
+
+  /** Returns the files that programs may be reading without any request. */
+  List<InodeId> beingRead() {
+    return handles.values().stream()
+        .filter(handle -> handle.countsAsRead)
+        .map(handle -> handle.data.inode())
+        .toList();
   }
 
   List<FileHandle> writable() {

@@ -12,6 +12,7 @@ public final class OpenFlags {
   public static final int DATA_SYNC = 010000;
 
   public static final int DIRECT = 040000;
+  public static final int NO_ATIME = 01000000;
 
   private OpenFlags() {}
 }

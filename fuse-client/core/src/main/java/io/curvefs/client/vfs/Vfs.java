@@ -139,6 +139,7 @@ public final class Vfs {
     VfsHandover handover = new VfsHandover(state(), data, files);
     handover.inheritKernelCache();
     state().register(handover);
+    state().register(files.accessTimes);
     // A restored version may be older than a cached one, or have other data on a volume.
     meta.onRestore(this::invalidateCaches);
   }
@@ -211,6 +212,10 @@ public final class Vfs {
 
   public AttributeOperations attributes() {
     return attributes;
+  }
+
+  public AccessTimeTracker accessTimes() {
+    return files.accessTimes;
   }
 
   public EntryOperations entries() {

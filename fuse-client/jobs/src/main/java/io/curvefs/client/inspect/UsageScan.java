@@ -5,10 +5,15 @@ import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.caller.MountPoints.Access;
 import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.posix.AccessTimes;
+import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.UsageRecord;
 import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
@@ -21,12 +26,43 @@ import java.util.Objects;
 /**
  * Measures the part of a tree that du(1) could for a caller. It reports each directory, and each
  * page of files by owner, and keeps no totals, so its memory does not grow with the output.
+ *
+ * @param unreadBefore see {@link #unreadBefore(FileSystem, int, Timestamp)}
  */
 public record UsageScan(
     UncachedInodeReader reads,
     JobCaller caller,
+    long unreadBefore,
     UncachedInodeReader.ResultVisitor<UsageRecord> records)
     implements ParallelTreeLister.TreeVisitor<ByteString> {
+
+  /**
+   * Returns the second before which a file must have been last read and modified to count as
+   * unread.
+   *
+   * @param unreadSeconds 0 to count no file
+   */
+  public static long unreadBefore(FileSystem fileSystem, int unreadSeconds, Timestamp now)
+      throws ErrorCodeException {
+    if (unreadSeconds != 0 && !fileSystem.hasReadsTrackedSince()) {
+      throw new ErrorCodeException(
+          ErrorCode.EOPNOTSUPP,
+          "reads do not update access times before format version 13: finish the upgrade, and see 'curvefs cluster format-version'");
+    }
+    return unreadSeconds == 0
+        ? Long.MIN_VALUE
+        : now.getSeconds() - Integer.toUnsignedLong(unreadSeconds);
+  }
+
+  /** Reads of snapshots are not recorded, so their files never count. */
+  private boolean isUnread(Inode file) {
+    return file.getMtime().getSeconds() < unreadBefore
+        && !file.getExtras().hasSnapshot()
+        && AccessTimes.shown(file, reads.fileSystem().getReadsTrackedSince())
+                .getAtime()
+                .getSeconds()
+            < unreadBefore;
+  }
 
   /** Measures a directory or a single file. */
   public void run(Inode top, TaskProgressListener progress, JobReservation reservation)
@@ -79,6 +115,10 @@ public record UsageScan(
       if (file.getType() == FileType.REGULAR) {
         sum.setBytes(saturatedAdd(sum.getBytes(), PendingWrites.visibleLength(file)));
         sum.setAllocatedBytes(sum.getAllocatedBytes() + file.getAllocated());
+        if (isUnread(file)) {
+          sum.setUnreadFiles(sum.getUnreadFiles() + 1);
+          sum.setUnreadBytes(saturatedAdd(sum.getUnreadBytes(), PendingWrites.visibleLength(file)));
+        }
       }
     }
     if (reads.fileSystem().getSourcesCount() > 0) {

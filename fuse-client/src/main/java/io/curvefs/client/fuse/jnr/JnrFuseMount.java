@@ -282,7 +282,7 @@ public final class JnrFuseMount {
       all.add("allow_other");
     }
     all.addAll(options.more());
-    all.add("noatime"); // last, to override atime: reads never change access times
+
     return all;
   }
 

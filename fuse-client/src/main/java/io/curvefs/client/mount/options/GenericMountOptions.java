@@ -27,8 +27,8 @@ final class GenericMountOptions {
           "symfollow",
           "nosymfollow");
 
-  /** Flags that ask for access times, which no mount keeps. They only cause a warning. */
-  static final List<String> ACCESS_TIMES = List.of("atime", "relatime", "strictatime", "diratime");
+  /** Flags that ask for more access times than a mount keeps. They only cause a warning. */
+  static final List<String> ACCESS_TIMES = List.of("strictatime", "diratime");
 
   /**
    * Options for programs that read fstab, which the mount process ignores, as it does all that
@@ -57,7 +57,7 @@ final class GenericMountOptions {
               + String.join(", ", PASSED)
               + ", "
               + String.join(", ", HANDLED_BY_MOUNT)
-              + ". The default is nosuid,nodev. A mount is always noatime, and warns of "
+              + ". The default is nosuid,nodev,relatime. With noatime, which a remount cannot change, the reads of this mount do not update access times. A mount warns of "
               + String.join(", ", ACCESS_TIMES)
               + ".",
           "With remount, mount.curvefs changes these flags and ro on an existing mount;"

@@ -252,6 +252,11 @@ public record MountOptions(
     return isOn(MountOptionCatalog.KEEP_UPDATEDB_CONF, given);
   }
 
+  /** Whether reads update access times. Of atime and noatime, the last one counts. */
+  public boolean updatesAccessTimes() {
+    return passed.lastIndexOf("noatime") <= passed.lastIndexOf("atime");
+  }
+
   /** Whether listings include snapshot directories. */
   public boolean listsSnapshots() {
     return isOn(MountOptionCatalog.LIST_SNAPSHOTS, given);

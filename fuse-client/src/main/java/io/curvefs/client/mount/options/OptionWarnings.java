@@ -100,7 +100,8 @@ public final class OptionWarnings {
     }
     for (String flag : GenericMountOptions.ACCESS_TIMES) {
       if (given.containsKey(flag)) {
-        warnings.add("option " + flag + " has no effect: reads never change access times");
+        warnings.add(
+            "option " + flag + " has no effect: reads update the access time of a file once a day");
       }
     }
     return warnings;

@@ -25,10 +25,8 @@ class OptionWarningsTest {
     "'cache_size=20T,cache_files=1000000', raise cache_files to 5242880",
     "memory_cache=8G, exceed the available memory",
     "write_buffer=7500M, exceed the available memory",
-    "atime, reads never change access times",
-    "relatime, reads never change access times",
-    "strictatime, reads never change access times",
-    "diratime, reads never change access times",
+    "strictatime, once a day",
+    "diratime, once a day",
     "writeback_deadline=5, has no effect without option writeback"
   })
   void what_does_nothing_is_said(String option, String said) {
@@ -42,6 +40,7 @@ class OptionWarningsTest {
         "cache_size=0,read_ahead=0,cache_free=0",
         "cache_size=500G,cache_free=5%,memory_cache=4G",
         "noatime,nodiratime,norelatime,nostrictatime,lazytime",
+        "atime,relatime",
         "cache_files=1000",
         "cache_size=20T",
         "writeback,writeback_size=1G"

@@ -23,6 +23,7 @@ import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.SetTrash;
 import io.curvefs.proto.SetTrashRequest;
+import io.curvefs.slice.FormatVersion;
 import io.curvefs.slice.PendingWrites;
 import io.curvefs.slice.SmallWritesStates;
 import java.io.IOException;
@@ -96,6 +97,13 @@ public final class FileSystemRequestHandler {
     }
     if (request.getSmallWrites() && SmallWritesStates.isEligible(wanted)) {
       wanted = SmallWritesChanges.enabledFromStart(wanted);
+    }
+    if (request.getUntrackedReads()
+        && tables.cluster().getFormatVersion() > FormatVersion.PREVIOUS) {
+      wanted =
+          wanted.toBuilder()
+              .setReadsTrackedSince(coordinator.scheduler().now().getSeconds())
+              .build();
     }
     CoordinatorChange.Builder change =
         IdFloors.create(wanted, request.getSliceSecondsMin(), coordinator.idSeconds());

@@ -35,6 +35,9 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
   /** A raise to a lower format version, as in an old log, starts no routing epoch. */
   private static final int ANNOUNCED_FORMAT_MIN = 10;
 
+  /** From this format version on, reads update access times. */
+  private static final int TRACKED_READS_FORMAT_MIN = 13;
+
   @Override
   public CoordinatorOutcome apply(LogEntry entry, long index, WriteSet rows) {
     if (!entry.hasCoordinator()) {
@@ -50,6 +53,13 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
         && outcome.getKind() == CoordinatorOutcome.Kind.DONE
         && change.getFormatVersion() > tables.cluster().getFormatVersion()) {
       put(rows, tables.cluster().toBuilder().setFormatVersion(change.getFormatVersion()));
+      if (change.getFormatVersion() >= TRACKED_READS_FORMAT_MIN) {
+        for (FileSystem fileSystem : tables.fileSystems()) {
+          if (!fileSystem.hasReadsTrackedSince()) {
+            put(rows, fileSystem.toBuilder().setReadsTrackedSince(entry.getTime().getSeconds()));
+          }
+        }
+      }
       if (change.getFormatVersion() >= ANNOUNCED_FORMAT_MIN) {
         nextEpoch(tables, rows); // running mounts must learn of it
       }
@@ -199,7 +209,12 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
     }
     Cluster cluster = tables.cluster();
     int id = cluster.getNextFileSystem();
-    put(rows, wanted.toBuilder().setId(id).setState(State.CREATING).setCreated(time));
+    FileSystem.Builder created =
+        wanted.toBuilder().setId(id).setState(State.CREATING).setCreated(time);
+    if (cluster.getFormatVersion() >= TRACKED_READS_FORMAT_MIN && !wanted.hasReadsTrackedSince()) {
+      created.setReadsTrackedSince(0);
+    }
+    put(rows, created);
     put(rows, cluster.toBuilder().setNextFileSystem(id + 1));
     nextEpoch(tables, rows);
     return done(id);

@@ -117,4 +117,28 @@ class FormatRaiserTest {
     assertThat(coordinator.tables().cluster().getLimits().getFormatHold())
         .isEqualTo(FormatVersion.PREVIOUS);
   }
+
+  @Test
+  void reads_are_tracked_from_the_raise_on_in_an_existing_file_system_and_always_in_a_new_one() {
+    register(1, ProtocolVersion.CURRENT);
+    assertThat(settle()).isEqualTo(FormatVersion.PREVIOUS);
+    create("old");
+    assertThat(coordinator.tables().fileSystem("old").hasReadsTrackedSince()).isFalse();
+
+    long before = Scheduler.SYSTEM.now().getSeconds();
+    register(2, ProtocolVersion.CURRENT);
+    assertThat(settle()).isEqualTo(NEXT);
+    create("new");
+
+    assertThat(coordinator.tables().fileSystem("old").getReadsTrackedSince())
+        .isBetween(before, Scheduler.SYSTEM.now().getSeconds());
+    assertThat(coordinator.tables().fileSystem("new").hasReadsTrackedSince()).isTrue();
+    assertThat(coordinator.tables().fileSystem("new").getReadsTrackedSince()).isZero();
+  }
+
+  private void create(String name) {
+    CoordinatorChange.Builder change = CoordinatorChange.newBuilder();
+    change.getCreateFileSystemBuilder().getFileSystemBuilder().setName(name);
+    propose(change);
+  }
 }

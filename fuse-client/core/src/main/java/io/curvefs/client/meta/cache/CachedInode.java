@@ -12,6 +12,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.SnapshotMark;
+import io.curvefs.proto.Timestamp;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
@@ -40,7 +41,7 @@ final class CachedInode extends CachedValue {
   /** When the chunks were requested, on the lease clock. Only set with {@code open_cache}. */
   long chunksRequestedAt;
 
-  private final byte[] attributes;
+  private byte[] attributes;
   private byte[] chunks = NO_CHUNKS;
 
   CachedInode(Attributes of) {
@@ -210,6 +211,18 @@ final class CachedInode extends CachedValue {
     if (version == currentVersion) {
       epoch = isEarlier(epoch, currentEpoch) ? currentEpoch : epoch;
       chunksEpoch = isEarlier(chunksEpoch, currentEpoch) ? currentEpoch : chunksEpoch;
+    }
+  }
+
+  /** Applies a read, unless the attributes are of a later change, which may have set the atime. */
+  void applyRead(InodeId id, Timestamp time) {
+    Attributes known = attributes(id);
+    boolean isChangedLater =
+        known.ctimeSeconds() != time.getSeconds()
+            ? known.ctimeSeconds() > time.getSeconds()
+            : known.ctimeNanos() > time.getNanos();
+    if (!isChangedLater && known.atimeSeconds() < time.getSeconds()) {
+      attributes = encodeAttributes(known.withAtime(time.getSeconds()));
     }
   }
 

@@ -11,10 +11,13 @@ import io.curvefs.client.meta.table.CacheSpace;
 import io.curvefs.client.meta.table.InodeMap;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.InodeRanges;
+import io.curvefs.posix.AccessTimes;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.RecordedReads;
+import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.time.HostClock;
 import io.curvefs.slice.ChunkLayout;
 import java.util.ArrayList;
@@ -428,6 +431,17 @@ public final class InodeCache {
         }
       }
     }
+  }
+
+  // ---- access times ----
+
+  /** Updates the access times of the files that are cached, and keeps their leases. */
+  public void applyReads(RecordedReads reads) {
+    AccessTimes.forEachInode(reads, inode -> applyRead(inode, reads.getTime()));
+  }
+
+  public void applyRead(InodeId inode, Timestamp time) {
+    modify(inode, known -> known.applyRead(inode, time));
   }
 
   // ---- revalidation ----

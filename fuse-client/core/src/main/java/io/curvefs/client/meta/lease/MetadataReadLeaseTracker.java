@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
+import io.curvefs.proto.RecordedReads;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -79,6 +80,7 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
 
   private final List<LeaseListener> listeners = new CopyOnWriteArrayList<>();
   private final List<Consumer<InodeId>> changeListeners = new CopyOnWriteArrayList<>();
+  private final List<Consumer<RecordedReads>> readListeners = new CopyOnWriteArrayList<>();
 
   /** The newest lease of each group, which may have expired. */
   @GuardedBy("this")
@@ -258,6 +260,16 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
 
   public void addListener(LeaseListener listener) {
     listeners.add(listener);
+  }
+
+  /** Registers a listener for {@link #announceReads}. It must not block. */
+  public void addReadListener(Consumer<RecordedReads> listener) {
+    readListeners.add(listener);
+  }
+
+  /** Reports new access times, which change without a recall. */
+  public void announceReads(RecordedReads reads) {
+    readListeners.forEach(listener -> listener.accept(reads));
   }
 
   /** Registers a listener for {@link #announceChange}. It must not block. */

@@ -17,6 +17,7 @@ import io.curvefs.proto.GetVersions;
 import io.curvefs.proto.InodeRange;
 import io.curvefs.proto.RangeVersions;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.rpc.Deadline;
 import java.util.ArrayList;
 import java.util.BitSet;
@@ -37,7 +38,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Invariant: a record gets a new epoch only if the leader has leased its inode in that epoch, at
  * a version that the inode already had when the record was read. Versions never repeat, so nothing
- * has changed in between. Skipping a revalidation only causes cache misses. Thread-safe.
+ * has changed in between, except the access time, which the response includes. Skipping a
+ * revalidation only causes cache misses. Thread-safe.
  *
  * <p>Freeing the blocks of a large truncation keeps a file's version, so a revalidated {@code
  * st_blocks} stays too high until the inode is fetched again.
@@ -237,12 +239,17 @@ final class CacheRevalidator {
   private void apply(InodeRange range, RangeVersions runs, ReadResponse response) {
     BitSet requested = BitSet.valueOf(range.getOffsets().toByteArray());
     long version = 0;
+    long read = 0;
     int offset = 0;
     for (int run = 0; run < runs.getLengthsCount(); run++) {
       version += runs.getDeltas(run);
+      read += run < runs.getReadDeltasCount() ? runs.getReadDeltas(run) : 0;
       for (int end = offset + runs.getLengths(run); offset < end; offset++) {
         if (version != 0 && requested.get(offset)) {
           InodeId inode = new InodeId(range.getFirst() + offset);
+          if (read != 0) {
+            cache.inodes().applyRead(inode, Timestamp.newBuilder().setSeconds(read).build());
+          }
           LeaseStamp leased = response.leased(inode);
           if (leased != null) {
             cache.revalidate(inode, version, leased);

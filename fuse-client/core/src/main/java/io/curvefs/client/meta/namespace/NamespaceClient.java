@@ -81,6 +81,7 @@ public final class NamespaceClient implements FileAttributeCache {
         new MetadataCache(options, meta.leases(), meta.scheduler()::nanoTime, meta.clock()));
     meta.addLeaseListener(cache::endLease);
     addChangeListener(inodeCache::invalidateChunks);
+    meta.leases().addReadListener(inodeCache::applyReads);
   }
 
   /** Uses a cache that the caller has registered as a lease listener. */

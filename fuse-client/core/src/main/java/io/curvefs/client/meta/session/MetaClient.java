@@ -45,7 +45,9 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
@@ -411,6 +413,20 @@ public final class MetaClient implements AutoCloseable {
   /** Returns the clock for choosing and judging file times; see {@link ClusterClock}. */
   public HostClock clock() {
     return clock;
+  }
+
+  /** Runs a short task after a delay, unless this client is closed by then. */
+  public void schedule(Duration delay, Runnable task) {
+    try {
+      timer.schedule(task, delay.toNanos(), TimeUnit.NANOSECONDS);
+    } catch (RejectedExecutionException e) {
+      // already closed
+    }
+  }
+
+  /** Returns about how many mounts use the same metaservers; 0 if that is unknown. */
+  public int peers() {
+    return leaseRenewer == null ? 0 : leaseRenewer.leaseHolders();
   }
 
   /** Returns the threads that return lock delegations. */

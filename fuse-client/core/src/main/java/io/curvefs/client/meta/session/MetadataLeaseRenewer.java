@@ -79,6 +79,10 @@ final class MetadataLeaseRenewer implements AutoCloseable {
   /** The groups that have not granted this worker a lease yet. */
   private final Set<RaftGroupId> awaitingLease = ConcurrentHashMap.newKeySet();
 
+  /** The last {@code KeepOpenReply.reads_number} of each group. */
+  private final Map<RaftGroupId, Long> receivedReads = new ConcurrentHashMap<>();
+
+  private volatile int leaseHolders;
   private volatile boolean closed;
 
   /**
@@ -152,6 +156,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
       return;
     }
     if (!routes.has(group)) {
+      receivedReads.remove(group);
       awaitingLease.remove(group);
       Objects.requireNonNull(groups.remove(group)).complete(true);
       return;
@@ -169,6 +174,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
         reporter
             .acknowledgement(session, group, recall)
             .setWaitMillis(isFirstLease ? 1 : WAIT_MILLIS)
+            .setReceivedReads(receivedReads.getOrDefault(group, 0L))
             .build();
     AtomicLong attemptedAt = new AtomicLong(sentAt);
     call(group, request, () -> attemptedAt.set(scheduler.bootNanos()))
@@ -185,6 +191,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
                             pollLater(group, NO_RECALL, untold == null ? 0 : FAILED_PAUSE_MILLIS));
               } else {
                 reporter.onRecall(reply);
+                receiveReads(group, reply);
                 reply.getRecalledList().forEach(inode -> leases.invalidate(new InodeId(inode)));
                 if (reply.getRecallHasChange()) {
                   reply
@@ -204,6 +211,23 @@ final class MetadataLeaseRenewer implements AutoCloseable {
                 onResponse(group, session, reply, scheduler.bootNanos() - sentAt);
               }
             });
+  }
+
+  private void receiveReads(RaftGroupId group, KeepOpenReply reply) {
+    if (reply.getReadsNumber() == 0) {
+      return;
+    }
+    receivedReads.put(group, reply.getReadsNumber());
+    leaseHolders = reply.getLeaseHolders();
+    reply.getReadsList().forEach(leases::announceReads);
+    if (reply.getHasMissedReads()) {
+      leases.invalidateAll();
+    }
+  }
+
+  /** Returns the number of mounts that have a lease in the group that responded last. */
+  int leaseHolders() {
+    return leaseHolders;
   }
 
   private CompletableFuture<KeepOpenReply> call(

@@ -6,6 +6,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.posix.AccessTimes;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.AwaitMappedRecall;
 import io.curvefs.proto.AwaitUploadRequests;
@@ -25,6 +26,7 @@ import io.curvefs.proto.Lookup;
 import io.curvefs.proto.MappedRecall;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.RecordReads;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcMethod;
@@ -40,6 +42,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BiConsumer;
 import java.util.function.BiFunction;
 import org.jspecify.annotations.Nullable;
 
@@ -166,6 +169,38 @@ public final class MetadataReader {
       response.reply().getInodesList().forEach(inode -> found.add(response.fetched(inode)));
     }
     return found;
+  }
+
+  /**
+   * Reports that files were read, with all requests at once.
+   *
+   * @param confirmed receives the files of each request that succeeds, even if another one fails
+   */
+  public void recordReads(
+      List<InodeId> files, Deadline deadline, BiConsumer<List<Long>, ReadReply> confirmed)
+      throws ErrorCodeException {
+    var unused =
+        routes.retryAfterSplit(
+            () -> {
+              List<CompletableFuture<?>> sent = new ArrayList<>();
+              for (Map.Entry<RaftGroupId, List<Long>> group : byGroup(files).entrySet()) {
+                List<Long> all = group.getValue();
+                for (int i = 0; i < all.size(); i += AccessTimes.REPORTED_MAX) {
+                  List<Long> some =
+                      all.subList(i, Math.min(all.size(), i + AccessTimes.REPORTED_MAX));
+                  ReadRequest.Builder request =
+                      ReadRequest.newBuilder()
+                          .setRecordReads(RecordReads.newBuilder().addAllInodes(some));
+                  sent.add(
+                      send(group.getKey(), request, 0, deadline)
+                          .thenAccept(reply -> confirmed.accept(some, reply)));
+                }
+              }
+              return RpcFutures.await(
+                  scheduler,
+                  CompletableFuture.allOf(sent.toArray(CompletableFuture<?>[]::new))
+                      .thenApply(done -> true));
+            });
   }
 
   /** Returns those of the inodes that are in the trash, orphaned or deleted. Takes no leases. */

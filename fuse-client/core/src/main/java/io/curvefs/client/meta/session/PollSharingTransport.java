@@ -100,6 +100,7 @@ final class PollSharingTransport implements RpcTransport {
           .clearTarget()
           .clearTerm()
           .clearWaitMillis()
+          .clearReceivedReads()
           .build()
           .equals(KeepOpenRequest.getDefaultInstance());
     }
@@ -225,8 +226,11 @@ final class PollSharingTransport implements RpcTransport {
             .setTarget(destination.target)
             .setWaitMillis(polls.stream().mapToInt(Poll::waitMillis).min().orElseThrow());
     for (Poll poll : polls) {
-      request.addParts(
-          SharedPollPart.newBuilder().setGroup(poll.group()).setTerm(poll.request.getTerm()));
+      SharedPollPart.Builder part =
+          request.addPartsBuilder().setGroup(poll.group()).setTerm(poll.request.getTerm());
+      if (poll.request.hasReceivedReads()) {
+        part.setReceivedReads(poll.request.getReceivedReads());
+      }
     }
     Duration timeout =
         polls.stream()

@@ -190,6 +190,7 @@ final class SplitFollower {
           QUEUE_LEAKED_OBJECTS,
           COMPARE_REUSE,
           RECORD_REUSE,
+          RECORD_READS,
           LIST_TRASH,
           GET_QUOTAS,
           SCAN_CHUNKS,

@@ -59,11 +59,12 @@ public record TreeJobDescription(MountJob job, InodeId directory, ByteString nam
           DIFF_SNAPSHOT,
           RESTORE_SNAPSHOT,
           ROLL_BACK,
+          MEASURE_SNAPSHOT,
           SEARCH_SNAPSHOTS ->
           "snapshot";
       case LIST_TRASH, RESTORE_TRASH, EMPTY_TRASH, CHOOSE_TRASH_RETENTION, FIND_TRASH_RETENTION ->
           "trash";
-      case SUMMARIZE, SUMMARIZE_TRASH -> "summary";
+      case SUMMARIZE, SUMMARIZE_UNREAD, SUMMARIZE_TRASH -> "summary";
       case MATERIALIZE -> "compact";
       case DESCRIBE_INODE -> "info";
       case SUBMIT_WARMUP -> "warmup";

@@ -38,6 +38,7 @@ import io.curvefs.client.tree.snapshot.SnapshotCreateJob;
 import io.curvefs.client.tree.snapshot.SnapshotDeleteJob;
 import io.curvefs.client.tree.snapshot.SnapshotLayout;
 import io.curvefs.client.tree.snapshot.SnapshotSearchJob;
+import io.curvefs.client.tree.snapshot.SnapshotSpaceJob;
 import io.curvefs.client.tree.trash.TrashEmptyJob;
 import io.curvefs.client.tree.trash.TrashListJob;
 import io.curvefs.client.tree.trash.TrashRestoreJob;
@@ -388,7 +389,9 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
           new RollbackJob(
               mount, redeem(request.getRollBack().getSnapshot()), request.getRollBack());
       case SEARCH_SNAPSHOTS -> new SnapshotSearchJob(mount.namespace());
-      case SUMMARIZE -> new SummaryJob(mount.meta());
+      case SUMMARIZE -> new SummaryJob(mount.meta(), request.getSummarize());
+      case SUMMARIZE_UNREAD -> new SummaryJob(mount.meta(), request.getSummarizeUnread());
+      case MEASURE_SNAPSHOT -> new SnapshotSpaceJob(mount.meta());
       case MATERIALIZE -> new MaterializeJob(mount, from.storage, request.getMaterialize());
       case DESCRIBE_INODE -> new InodeInfoJob(mount.meta());
       case FIND_QUOTA -> new QuotaLookupJob(mount.meta());

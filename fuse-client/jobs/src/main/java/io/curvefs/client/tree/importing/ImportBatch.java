@@ -250,7 +250,7 @@ final class ImportBatch {
       return;
     }
     Inode.Builder attributes = parent == null ? Inode.newBuilder() : permissions(parent, existing);
-    attributes.setAtime(entry.getModified()).setMtime(entry.getModified());
+    attributes.setAtime(context.meta.clock().now()).setMtime(entry.getModified());
     NewEntry.Builder created =
         ImportedFiles.entry(name, attributes, context.source, object, firstSlice(entry));
     if (existing != null) {

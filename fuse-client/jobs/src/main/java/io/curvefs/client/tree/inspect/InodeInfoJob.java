@@ -9,6 +9,7 @@ import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.id.InodeId;
+import io.curvefs.posix.AccessTimes;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.IndexedChunk;
@@ -53,7 +54,8 @@ public record InodeInfoJob(MetaClient meta) implements TreeJob {
     int group = fileSystem.getPartitionGroups(new InodeId(inode.getId()).partition());
     InodeFacts.Builder facts =
         InodeFacts.newBuilder()
-            .setInode(visible(inode, isReadable))
+            .setInode(
+                visible(AccessTimes.shown(inode, fileSystem.getReadsTrackedSince()), isReadable))
             .setReadable(isReadable)
             .setGroup(group)
             .addAllMetaservers(

@@ -8,15 +8,18 @@ import io.curvefs.client.inspect.UsageScan;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.proto.SummarizeTree;
 import java.io.IOException;
 
 /** Runs a {@link UsageScan} for {@code curvefs summary}, which adds up the records. */
-public record SummaryJob(MetaClient meta) implements TreeJob {
+public record SummaryJob(MetaClient meta, SummarizeTree request) implements TreeJob {
   @Override
   public void run(TreeJobContext job) throws IOException {
     UncachedInodeReader reads = new UncachedInodeReader(MetadataConnection.of(meta));
     job.noticeMountPoints(Access.ALL);
-    new UsageScan(reads, job.caller(), job::sendResult)
+    long unreadBefore =
+        UsageScan.unreadBefore(meta.fileSystem(), request.getUnreadSeconds(), meta.clock().now());
+    new UsageScan(reads, job.caller(), unreadBefore, job::sendResult)
         .run(reads.inode(job.directory()), TaskProgressListener.NONE, job.reservation());
   }
 }
