@@ -5,6 +5,7 @@ import io.curvefs.cli.local.DirectoryWalker;
 import io.curvefs.cli.local.FileStatus;
 import io.curvefs.cli.local.FileStatus.InodeKey;
 import io.curvefs.cli.support.NioExceptionMessages;
+import io.curvefs.client.control.ImportedDataXattrs;
 import io.curvefs.client.text.CheckpointNames;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.importing.ImportFilter;
@@ -12,6 +13,7 @@ import io.curvefs.proto.CopyEntry;
 import io.curvefs.proto.Inode;
 import java.io.Closeable;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
@@ -19,6 +21,8 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -29,6 +33,9 @@ import org.jspecify.annotations.Nullable;
 final class CopyEntryScanner implements Closeable {
   /** Limits the files with further links still to come; about 200 MiB. */
   private static final int LINKED_FILES_MAX = 1_000_000;
+
+  /** The kernel would drop more listed entries before the scan reaches them. */
+  private static final int LISTED_ENTRIES_MAX = 10_000;
 
   /**
    * An entry of the tree.
@@ -51,6 +58,7 @@ final class CopyEntryScanner implements Closeable {
   private final DirectoryWalker<Found> walker = new DirectoryWalker<>();
   private final Map<InodeKey, FirstLink> linked = new HashMap<>();
   private final ImportFilter filter;
+  private final Predicate<Path> isImported;
   private final Deque<Found> queued = new ArrayDeque<>();
 
   /** The entered directories that still wait for an accepted entry, outermost first. */
@@ -65,10 +73,16 @@ final class CopyEntryScanner implements Closeable {
    */
   CopyEntryScanner(Path root, @Nullable Path copy, ImportFilter filter) throws IOException {
     this.filter = filter;
+    this.isImported = copy == null ? file -> false : ImportedDataXattrs.importedFilesIn(copy);
     Found top =
         new Found(CopyEntry.newBuilder().setInode(LocalInodes.read(root)).build(), root, copy);
     queued.add(top);
-    walker.enter(root, top);
+    enter(top);
+  }
+
+  /** Whether a file of the earlier copy reads from an import source. Thread-safe. */
+  boolean isImported(Path copy) {
+    return isImported.test(copy);
   }
 
   @Nullable Found next() throws IOException {
@@ -88,6 +102,22 @@ final class CopyEntryScanner implements Closeable {
       }
     }
     return queued.poll();
+  }
+
+  /**
+   * Also lists the directory's copy, which brings the attributes of many entries into the kernel
+   * with each request. Each would otherwise cost a lookup.
+   */
+  private void enter(Found directory) throws IOException {
+    walker.enter(directory.path(), directory);
+    if (directory.copy() == null) {
+      return;
+    }
+    try (Stream<Path> entries = Files.list(directory.copy())) {
+      var unused = entries.limit(LISTED_ENTRIES_MAX).toList();
+    } catch (IOException | UncheckedIOException e) {
+      // The entries are looked up one by one, which reports any error that matters.
+    }
   }
 
   private void accept(Found found) {
@@ -135,7 +165,7 @@ final class CopyEntryScanner implements Closeable {
       }
       Found directory = new Found(entry.build(), path, copy);
       boolean hasCopy = copy != null && Files.isDirectory(copy, LinkOption.NOFOLLOW_LINKS);
-      walker.enter(path, hasCopy ? directory : new Found(directory.entry(), path, null));
+      enter(hasCopy ? directory : new Found(directory.entry(), path, null));
       if (filter.accepts(text + "/")) {
         accept(directory);
       } else {

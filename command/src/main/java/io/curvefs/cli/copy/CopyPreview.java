@@ -17,12 +17,12 @@ record CopyPreview(ReplacementRule rule, boolean removesExtras, CopyReport repor
   void run(CopyEntryScanner scanner) throws IOException {
     for (var found = scanner.next(); found != null; found = scanner.next()) {
       if (!CopyAclPolicy.isRoot(found.entry()) || !found.entry().getProblem().isEmpty()) {
-        preview(found);
+        preview(found, scanner);
       }
     }
   }
 
-  private void preview(CopyEntryScanner.Found found) {
+  private void preview(CopyEntryScanner.Found found, CopyEntryScanner scanner) {
     CopyEntry entry = found.entry();
     String path = FileNameCodec.of(entry.getPath());
     Inode source = entry.getInode();
@@ -44,7 +44,7 @@ record CopyPreview(ReplacementRule rule, boolean removesExtras, CopyReport repor
       boolean isUnchanged =
           CopyStreamWriter.hasData(entry)
               ? DirectorySource.isUnchanged(
-                  new LocalXattrs(found.path()).addTo(entry), existing, found.copy())
+                  new LocalXattrs(found.path()).addTo(entry), existing, found.copy(), scanner)
               : CopyRules.isUnchanged(source, existing);
       if (rule == ReplacementRule.ALL || !isUnchanged) {
         report.wouldCopy("update", path, entry);

@@ -3,7 +3,6 @@ package io.curvefs.cli.copy;
 import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.cli.parallel.WorkerPool.InterruptPolicy;
 import io.curvefs.cli.support.NioExceptionMessages;
-import io.curvefs.client.control.ImportedDataXattrs;
 import io.curvefs.client.tree.copy.CopyPermissions;
 import io.curvefs.client.tree.copy.CopyRules;
 import io.curvefs.client.tree.copy.CopyStreamWriter;
@@ -92,7 +91,8 @@ final class DirectorySource implements CopySource {
           entry.toBuilder().setProblem(ReplacementRule.NEWER).build(), found.path(), null);
     }
     if (CopyStreamWriter.hasData(entry)
-        && (!readsData || (existing != null && isUnchanged(entry, existing, found.copy())))) {
+        && (!readsData
+            || (existing != null && isUnchanged(entry, existing, found.copy(), scanner)))) {
       entry = entry.toBuilder().setUnchanged(true).build();
     }
     if (!CopyStreamWriter.hasData(entry) || entry.getInode().getLength() > SMALL_FILE_BYTES) {
@@ -109,7 +109,8 @@ final class DirectorySource implements CopySource {
     }
   }
 
-  static boolean isUnchanged(CopyEntry entry, Inode found, @Nullable Path copy) {
+  static boolean isUnchanged(
+      CopyEntry entry, Inode found, @Nullable Path copy, CopyEntryScanner scanner) {
     Inode source = entry.getInode();
     if (copy == null || source.getMtime().getSeconds() < REAL_MTIME_SECONDS_MIN) {
       return false;
@@ -122,7 +123,7 @@ final class DirectorySource implements CopySource {
         }
         existing = new LocalXattrs(copy).withAcls(existing);
       }
-      return CopyRules.isUnchanged(source, existing) && !ImportedDataXattrs.hasImportedData(copy);
+      return CopyRules.isUnchanged(source, existing) && !scanner.isImported(copy);
     } catch (IOException e) {
       return false;
     }

@@ -1,6 +1,7 @@
 package io.curvefs.cli.copy;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.cli.local.FileStatus;
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.text.FileNameCodec;
@@ -15,7 +16,6 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.SecureDirectoryStream;
 import java.nio.file.attribute.BasicFileAttributeView;
-import java.nio.file.attribute.BasicFileAttributes;
 import java.util.Objects;
 import java.util.Set;
 
@@ -80,15 +80,34 @@ final class ExtraEntries {
   private boolean visitEntries(SecureDirectoryStream<Path> directory, Path path, boolean isExtra)
       throws IOException {
     boolean isEmpty = true;
+    boolean hasOnlyFiles = !isExtra && hasNoSubdirectories(path);
     try {
       for (Path entry : directory) {
         Path name = entry.getFileName();
-        isEmpty &= visit(directory, name, path.resolve(name), isExtra);
+        boolean stays = hasOnlyFiles && isFileInSource(path.resolve(name));
+        isEmpty &= !stays && visit(directory, name, path.resolve(name), isExtra);
       }
       return isEmpty;
     } catch (DirectoryIteratorException e) {
       visitor.failed(path, NioExceptionMessages.reason(Objects.requireNonNull(e.getCause())));
       return false;
+    }
+  }
+
+  /** The type of each entry then costs no lookup. A wrong answer only keeps an entry. */
+  private boolean hasNoSubdirectories(Path path) {
+    try {
+      return FileStatus.of(destination.resolve(path)).links() == 2;
+    } catch (IOException e) {
+      return false;
+    }
+  }
+
+  private boolean isFileInSource(Path path) {
+    try {
+      return !sourceLacks(path, false);
+    } catch (IOException e) {
+      return false; // the visit reports it
     }
   }
 
@@ -148,10 +167,7 @@ final class ExtraEntries {
 
   private boolean sourceLacks(Path path, boolean isDirectory) throws IOException {
     try {
-      return isDirectory
-          != Files.readAttributes(
-                  source.resolve(path), BasicFileAttributes.class, LinkOption.NOFOLLOW_LINKS)
-              .isDirectory();
+      return isDirectory != FileStatus.of(source.resolve(path)).isDirectory();
     } catch (NoSuchFileException e) {
       return true;
     }

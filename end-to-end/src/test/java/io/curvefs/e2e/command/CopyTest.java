@@ -137,6 +137,21 @@ class CopyTest {
     }
   }
 
+  @Test
+  void a_pass_costs_an_unchanged_file_at_most_one_lookup() {
+    Shell.bash(local, "mkdir -p src/d; for i in {1..300}; do echo $i > src/d/$i; done");
+    copy(local.resolve("src"), mount.path("pass")).ok();
+    double calls = mount.counted(name -> name.startsWith("curvefs.fuse.operations{"));
+    double requests = mount.counted(Mount.METADATA);
+
+    assertThat(copy("--delete", local.resolve("src"), mount.path("pass")).ok().out())
+        .contains("300 unchanged");
+
+    assertThat(mount.counted(name -> name.startsWith("curvefs.fuse.operations{")) - calls)
+        .isLessThan(300 + 150);
+    assertThat(mount.counted(Mount.METADATA) - requests).isLessThan(50);
+  }
+
   @ParameterizedTest
   @EnumSource
   void the_check_finds_each_difference_and_a_rerun_repairs_it(Storage storage) {

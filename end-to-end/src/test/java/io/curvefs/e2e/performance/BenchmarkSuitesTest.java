@@ -182,6 +182,7 @@ class BenchmarkSuitesTest {
         "shared-cache",
         "shared-checkpoint",
         "small-files --metaservers=3",
+        "small-files --mirror=40",
         "snapshots",
         "split",
         "training --volume-mbps=50",

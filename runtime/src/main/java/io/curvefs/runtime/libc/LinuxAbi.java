@@ -22,10 +22,11 @@ public final class LinuxAbi {
   public static final int SYS_TKILL = select(200, 130);
   public static final int SYS_PRCTL = select(157, 167);
   public static final int SYS_GETTID = select(186, 178);
+  public static final int SYS_NEWFSTATAT = select(262, 79);
   public static final int SYS_CLOSE_RANGE = 436;
   public static final int SYS_CACHESTAT = 451;
 
-  // Sizes and offsets in struct stat, from bits/struct_stat.h. The other fields do not move.
+  // Sizes and offsets in struct stat, from bits/struct_stat.h
   public static final int STAT_BYTES = select(144, 128);
   public static final int STAT_NLINK_BYTES = select(8, 4);
   public static final int STAT_NLINK = select(16, 20);
@@ -33,6 +34,17 @@ public final class LinuxAbi {
   public static final int STAT_UID = select(28, 24);
   public static final int STAT_GID = select(32, 28);
   public static final int STAT_RDEV = select(40, 32);
+  public static final int STAT_DEV = 0;
+  public static final int STAT_INO = 8;
+  public static final int STAT_SIZE = 48;
+  public static final int STAT_BLKSIZE = 56;
+  public static final int STAT_BLOCKS = 64;
+  public static final int STAT_ATIME = 72;
+  public static final int STAT_ATIME_NANOS = 80;
+  public static final int STAT_MTIME = 88;
+  public static final int STAT_MTIME_NANOS = 96;
+  public static final int STAT_CTIME = 104;
+  public static final int STAT_CTIME_NANOS = 112;
 
   private LinuxAbi() {}
 

@@ -59,6 +59,9 @@ public interface ControlXattrs {
   /** Exists, with an empty value, on a file that reads any of its bytes from an import source. */
   String HAS_IMPORTED = PREFIX + "clone.has_imported";
 
+  /** Exists, with an empty value, while the file system has no import sources. */
+  String NO_SOURCES = PREFIX + "clone.no_sources";
+
   /** Setting it lets copy_file_range(2) share imported data with a file, until that is closed. */
   String SHARE_IMPORTED = PREFIX + "clone.share_imported";
 

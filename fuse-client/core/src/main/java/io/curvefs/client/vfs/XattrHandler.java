@@ -32,6 +32,7 @@ public final class XattrHandler {
   private static final ByteString LOCATION = ByteString.copyFromUtf8(ControlXattrs.LOCATION);
   private static final ByteString HAS_IMPORTED =
       ByteString.copyFromUtf8(ControlXattrs.HAS_IMPORTED);
+  private static final ByteString NO_SOURCES = ByteString.copyFromUtf8(ControlXattrs.NO_SOURCES);
   private static final ByteString SHARE_IMPORTED =
       ByteString.copyFromUtf8(ControlXattrs.SHARE_IMPORTED);
 
@@ -81,7 +82,10 @@ public final class XattrHandler {
    * Whether each {@link #get} computes the value, so that its size can differ between two calls.
    */
   public boolean isGenerated(InodeId inode, ByteString name) {
-    return isControl(inode, name) && !name.equals(POOL_SET) && !name.equals(HAS_IMPORTED);
+    return isControl(inode, name)
+        && !name.equals(POOL_SET)
+        && !name.equals(HAS_IMPORTED)
+        && !name.equals(NO_SOURCES);
   }
 
   private ByteString location(InodeId inode) throws ErrorCodeException {
@@ -112,6 +116,12 @@ public final class XattrHandler {
     if (name.equals(HAS_IMPORTED)) {
       if (namespace.attributes(inode).type() != FileType.REGULAR
           || !new ImportedDataReader(meta).hasImportedData(inode)) {
+        throw new ErrorCodeException(ErrorCode.ENODATA);
+      }
+      return ByteString.EMPTY;
+    }
+    if (name.equals(NO_SOURCES)) {
+      if (new ImportedDataReader(meta).hasSources()) {
         throw new ErrorCodeException(ErrorCode.ENODATA);
       }
       return ByteString.EMPTY;

@@ -18,18 +18,6 @@ final class StatLayout {
 
   static final int BYTES = LinuxAbi.STAT_BYTES;
 
-  // The offsets that are not in LinuxAbi
-  private static final long INO = 8;
-  private static final long SIZE = 48;
-  private static final long BLKSIZE = 56;
-  private static final long BLOCKS = 64;
-  private static final long ATIME = 72;
-  private static final long ATIME_NANOS = 80;
-  private static final long MTIME = 88;
-  private static final long MTIME_NANOS = 96;
-  private static final long CTIME = 104;
-  private static final long CTIME_NANOS = 112;
-
   private static final int PERMISSIONS = 07777;
 
   // The mask of statx(2)
@@ -53,7 +41,7 @@ final class StatLayout {
 
   static void write(long stat, Attributes attributes) {
     NativeMemory.clear(stat, BYTES);
-    NativeMemory.putLong(stat + INO, attributes.id().value());
+    NativeMemory.putLong(stat + LinuxAbi.STAT_INO, attributes.id().value());
     if (LinuxAbi.STAT_NLINK_BYTES == Long.BYTES) {
       NativeMemory.putLong(stat + LinuxAbi.STAT_NLINK, attributes.nlink());
     } else {
@@ -63,15 +51,15 @@ final class StatLayout {
     NativeMemory.putInt(stat + LinuxAbi.STAT_UID, attributes.uid());
     NativeMemory.putInt(stat + LinuxAbi.STAT_GID, attributes.gid());
     NativeMemory.putLong(stat + LinuxAbi.STAT_RDEV, attributes.rdev() & 0xFFFF_FFFFL);
-    NativeMemory.putLong(stat + SIZE, attributes.length());
-    NativeMemory.putInt(stat + BLKSIZE, PREFERRED_IO_BYTES);
-    NativeMemory.putLong(stat + BLOCKS, blocks(attributes));
-    NativeMemory.putLong(stat + ATIME, attributes.atimeSeconds());
-    NativeMemory.putLong(stat + ATIME_NANOS, attributes.atimeNanos());
-    NativeMemory.putLong(stat + MTIME, attributes.mtimeSeconds());
-    NativeMemory.putLong(stat + MTIME_NANOS, attributes.mtimeNanos());
-    NativeMemory.putLong(stat + CTIME, attributes.ctimeSeconds());
-    NativeMemory.putLong(stat + CTIME_NANOS, attributes.ctimeNanos());
+    NativeMemory.putLong(stat + LinuxAbi.STAT_SIZE, attributes.length());
+    NativeMemory.putInt(stat + LinuxAbi.STAT_BLKSIZE, PREFERRED_IO_BYTES);
+    NativeMemory.putLong(stat + LinuxAbi.STAT_BLOCKS, blocks(attributes));
+    NativeMemory.putLong(stat + LinuxAbi.STAT_ATIME, attributes.atimeSeconds());
+    NativeMemory.putLong(stat + LinuxAbi.STAT_ATIME_NANOS, attributes.atimeNanos());
+    NativeMemory.putLong(stat + LinuxAbi.STAT_MTIME, attributes.mtimeSeconds());
+    NativeMemory.putLong(stat + LinuxAbi.STAT_MTIME_NANOS, attributes.mtimeNanos());
+    NativeMemory.putLong(stat + LinuxAbi.STAT_CTIME, attributes.ctimeSeconds());
+    NativeMemory.putLong(stat + LinuxAbi.STAT_CTIME_NANOS, attributes.ctimeNanos());
   }
 
   /** Writes the attributes in the kernel's format: {@code struct fuse_attr}, 88 bytes. */
@@ -154,17 +142,17 @@ final class StatLayout {
       set.setGid(NativeMemory.getInt(stat + LinuxAbi.STAT_GID));
     }
     if ((toSet & SET_SIZE) != 0) {
-      set.setLength(NativeMemory.getLong(stat + SIZE));
+      set.setLength(NativeMemory.getLong(stat + LinuxAbi.STAT_SIZE));
     }
     if ((toSet & SET_ATIME_NOW) != 0) {
       set.setAtime(now);
     } else if ((toSet & SET_ATIME) != 0) {
-      set.setAtime(time(stat + ATIME, stat + ATIME_NANOS));
+      set.setAtime(time(stat + LinuxAbi.STAT_ATIME, stat + LinuxAbi.STAT_ATIME_NANOS));
     }
     if ((toSet & SET_MTIME_NOW) != 0) {
       set.setMtime(now);
     } else if ((toSet & SET_MTIME) != 0) {
-      set.setMtime(time(stat + MTIME, stat + MTIME_NANOS));
+      set.setMtime(time(stat + LinuxAbi.STAT_MTIME, stat + LinuxAbi.STAT_MTIME_NANOS));
     }
     return set;
   }

@@ -75,7 +75,7 @@ public record ImportedDataReader(MetaClient meta) {
         : Optional.of(ImportedFiles.record(source.get(), whole));
   }
 
-  private boolean hasSources() {
+  public boolean hasSources() {
     return meta.fileSystem().getSourcesCount() > 0;
   }
 }
