@@ -79,7 +79,6 @@ final class CsiTreeServices implements TreeServices, AutoCloseable {
   @Override
   public InodeId makePrivateDirectory(JobCaller owner, InodeId parent, ByteString name)
       throws ErrorCodeException {
-    batchQuotas.chargeInode(parent);
     Create.Builder create =
         Create.newBuilder()
             .setParent(parent.value())
@@ -88,6 +87,7 @@ final class CsiTreeServices implements TreeServices, AutoCloseable {
             .setMode(PRIVATE_DIRECTORY_MODE)
             .setUid(owner.uid())
             .setGid(owner.gid());
+    batchQuotas.chargeInode(create);
     return namespace.mutator().create(create).id();
   }
 

@@ -1,11 +1,13 @@
 package io.curvefs.posix;
 
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.QuotaOwner;
 import io.curvefs.proto.QuotaUse;
 import io.curvefs.proto.ReadReply;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
 
 /** Sums the Raft groups' shares of quota usage. Pure. */
 public final class QuotaTotals {
@@ -25,6 +27,20 @@ public final class QuotaTotals {
     }
     uses.values().removeIf(use -> !use.hasQuota());
     uses.replaceAll((directory, use) -> use.toBuilder().setInodes(use.getInodes() - 1).build());
+    return uses;
+  }
+
+  /**
+   * Returns the usage of each owner in the replies with its own quota, if it has one.
+   *
+   * @param replies all replies of each group to GET_QUOTAS for owners
+   */
+  public static Map<QuotaOwner, QuotaUse> ofOwners(List<ReadReply> replies) {
+    Map<QuotaOwner, QuotaUse> uses = new TreeMap<>(QuotaOwners.ORDER);
+    for (ReadReply reply : replies) {
+      reply.getQuotasList().forEach(use -> uses.merge(use.getOwner(), use, QuotaTotals::sum));
+    }
+    uses.values().removeIf(use -> !use.hasQuota() && use.getInodes() == 0 && use.getBytes() == 0);
     return uses;
   }
 

@@ -33,8 +33,8 @@ import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A mount's real code for file data, without local caches or read-ahead. File locks and directory
- * quotas have threads of their own, so they must not be used through it.
+ * A mount's real code for file data, without local caches or read-ahead. File locks have threads of
+ * their own, so they must not be used through it.
  */
 public final class DataMount {
   public static final CallerIdentity CALLER = new CallerIdentity(1000, 1000);

@@ -191,7 +191,11 @@ public final class DumpCommand extends FileSystemArgumentCommand {
     }
     requireComplete(fileSystem);
     return DumpHeader.of(
-        fileSystem, snapshotHeader.getClusterUuid(), snapshotHeader.getTime(), rows.nextSession());
+        fileSystem,
+        snapshotHeader.getClusterUuid(),
+        snapshotHeader.getTime(),
+        rows.nextSession(),
+        rows.ownerQuotas());
   }
 
   private void printSummary(DumpSummary dumped, PrintStream report) {

@@ -3,12 +3,15 @@ package io.curvefs.cli.quota;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.CommandTimeouts;
 import io.curvefs.admin.support.InterruptibleRunner;
+import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.usage.OwnerUsage;
 import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.paths.DirectoryPathResolver;
 import io.curvefs.client.text.ByteSize;
@@ -16,6 +19,8 @@ import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.posix.QuotaOwners;
+import io.curvefs.proto.QuotaOwner;
 import io.curvefs.proto.QuotaUse;
 import java.io.IOException;
 import java.util.List;
@@ -69,6 +74,40 @@ public abstract class AbstractQuotaCommand extends FileSystemArgumentCommand {
               .formatted(path, name));
     }
     return use;
+  }
+
+  IOException noQuota(String owner) {
+    return new IOException(
+        "%s has no quota of its own: 'curvefs quota list %s --owners' shows who has one"
+            .formatted(owner, name));
+  }
+
+  /** Waits until the mounts follow a change. Call it after closing this command's own session. */
+  void awaitMounts() throws IOException {
+    try (AdminClient client = connect()) {
+      new SettingsWait(client).forMounts(name);
+    }
+  }
+
+  static OwnerUsage fetchOwner(MetaClient meta, QuotaOwner owner) throws ErrorCodeException {
+    return new QuotaClient(meta).countOwners(List.of(owner), AdminClient.DEFAULT_TIMEOUT);
+  }
+
+  static OwnerUsage fetchOwners(MetaClient meta) throws ErrorCodeException {
+    return new QuotaClient(meta).countAllOwners(CommandTimeouts.LONG);
+  }
+
+  /** Waits until all inodes count for their owners, and shows the progress. */
+  static void awaitOwners(MetaClient meta) throws IOException {
+    try (ProgressLine progress = new ProgressLine()) {
+      QuotaCountWaiter.awaitOwners(
+          () -> fetchOwner(meta, QuotaOwners.DEFAULT_USER).uncountedInodes(),
+          left -> {
+            progress.show("counting by owner: up to %d inodes left".formatted(left));
+            InterruptibleRunner.sleepUntil(
+                System.nanoTime() + QuotaCountWaiter.POLL_INTERVAL.toNanos());
+          });
+    }
   }
 
   static QuotaClient.QuotaUsageReport fetchUsage(MetaClient meta) throws ErrorCodeException {

@@ -5,12 +5,14 @@ import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.tree.JobResults;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.usage.OwnerUsage;
 import io.curvefs.client.meta.usage.QuotaClient.QuotaUsageReport;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FindQuota;
 import io.curvefs.proto.QuotaLimits;
+import io.curvefs.proto.QuotaOwner;
 import io.curvefs.proto.QuotaUse;
 import io.curvefs.proto.TreeRequest;
 import java.io.IOException;
@@ -25,6 +27,7 @@ import java.util.Map;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -32,14 +35,15 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "get",
     description = {
-      "Show a directory's quota and usage.",
-      "Given only a path in a mount in place of NAME, shows the quota that limits that path, and"
-          + " needs no token."
+      "Show the quota and usage of a directory, user or group.",
+      "Given only a path in a mount in place of NAME, shows the quota that limits that path and"
+          + " those of the caller and the caller's groups, and needs no token."
     },
     footerHeading = "%nExamples:%n",
     footer = {
       "  curvefs quota get /mnt/train/users/ann",
-      "  curvefs quota get train /users/ann --meta HOST1:6700"
+      "  curvefs quota get train /users/ann --meta HOST1:6700",
+      "  curvefs quota get train --user ann --meta HOST1:6700"
     })
 final class GetQuotaCommand extends AbstractQuotaCommand {
   @Parameters(
@@ -49,12 +53,17 @@ final class GetQuotaCommand extends AbstractQuotaCommand {
       description = "Path within the file system. Default: /")
   private @Nullable String path;
 
+  @Mixin private QuotaOwnerOptions owners = new QuotaOwnerOptions();
+
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
   @Override
   public Integer call() throws IOException {
-    if (path == null && isPathInMount()) {
+    QuotaOwner owner = owners.select(path);
+    if (owner != null) {
+      showOwner(owner);
+    } else if (path == null && isPathInMount()) {
       showLimiting(FileNameCodec.path(name).toRealPath());
     } else {
       showOwn(Objects.requireNonNullElse(path, "/"));
@@ -73,6 +82,27 @@ final class GetQuotaCommand extends AbstractQuotaCommand {
             ? MountTable.containing(typed.toRealPath()).orElse(null)
             : null;
     return mount != null && lacksToken(mount);
+  }
+
+  private void showOwner(QuotaOwner owner) throws IOException {
+    if (isPath(name)) {
+      throw new IllegalArgumentException(
+          "--user, --group and --default-user need the name of a file system and a token: without them, a path shows your own quotas");
+    }
+    OwnerQuotaReport report = new OwnerQuotaReport(List.of(owner));
+    try (MetaClient meta = open("get")) {
+      OwnerUsage usage = fetchOwner(meta, owner);
+      if (!usage.of(owner).hasQuota()) {
+        throw noQuota(report.label(owner));
+      }
+      if (json) {
+        JsonOutput.print(report.toJson(usage, owner));
+      } else {
+        report.print(usage, List.of(owner));
+      }
+    } catch (ErrorCodeException e) {
+      throw suggestPathForm(e, "quota get PATH");
+    }
   }
 
   private void showOwn(String within) throws IOException {
@@ -100,7 +130,7 @@ final class GetQuotaCommand extends AbstractQuotaCommand {
     QuotaLimits.Builder found = QuotaLimits.newBuilder();
     new JobResults<>(QuotaLimits.parser(), found::mergeFrom)
         .query(real, TreeRequest.newBuilder().setFindQuota(FindQuota.getDefaultInstance()));
-    if (found.getQuotasCount() == 0) {
+    if (found.getQuotasCount() == 0 && found.getOwnersCount() == 0) {
       throw new IOException("no quota limits " + name + ": 'df' shows the available space");
     }
     Map<Long, String> paths = new HashMap<>(); // found with the caller's own system calls
@@ -129,10 +159,18 @@ final class GetQuotaCommand extends AbstractQuotaCommand {
       }
       rows.put(at.isEmpty() ? hidden.next() + " above " + top + ")" : at, use);
     }
+    List<QuotaUse> own = found.getOwnersList();
+    OwnerQuotaReport report = new OwnerQuotaReport(own.stream().map(QuotaUse::getOwner).toList());
+    if (!own.isEmpty()) {
+      described.put(
+          "owner_quotas",
+          own.stream().map(use -> report.toJson(use, found.getRecounting())).toList());
+      own.forEach(use -> rows.put(report.label(use.getOwner()), use));
+    }
     if (json) {
       JsonOutput.print(described);
     } else {
-      QuotaCommand.print(rows, found.getRecounting());
+      QuotaCommand.print(own.isEmpty() ? "PATH" : "QUOTA", rows, found.getRecounting());
     }
   }
 }

@@ -2,6 +2,8 @@ package io.curvefs.cli.quota;
 
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
+import io.curvefs.cli.quota.QuotaCounterVerifier.ComparisonOutcome;
+import io.curvefs.cli.quota.QuotaCounterVerifier.OwnerComparison;
 import io.curvefs.cli.quota.QuotaCounterVerifier.QuotaCheckResult;
 import io.curvefs.cli.quota.QuotaCounterVerifier.QuotaComparison;
 import io.curvefs.cli.quota.QuotaUsageScan.MischargedDirectory;
@@ -13,6 +15,7 @@ import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.QuotaUse;
 import java.io.IOException;
 import java.util.List;
 import java.util.Locale;
@@ -26,7 +29,8 @@ import picocli.CommandLine.Parameters;
     description = {
       "Scan a tree and compare its usage with the quota counters.",
       "Exits with 1 if they differ. Totals of a tree that is being written may not be"
-          + " comparable; this is reported but does not count as a difference."
+          + " comparable; this is reported but does not count as a difference. A check of / also"
+          + " compares the usage of each user and group."
     })
 final class QuotaCheckCommand extends AbstractQuotaCommand {
   @Parameters(
@@ -49,6 +53,7 @@ final class QuotaCheckCommand extends AbstractQuotaCommand {
   public Integer call() throws IOException {
     QuotaCheckResult findings;
     List<MischargedDirectory> recounted = List.of();
+    boolean recountsOwners;
     try (MetaClient meta = open("check");
         ProgressLine progress = new ProgressLine()) {
       InodeId top = directory(meta, path);
@@ -58,7 +63,11 @@ final class QuotaCheckCommand extends AbstractQuotaCommand {
               () -> awaitUsage(meta, top),
               names -> progress.show("checked " + names + " entries"));
       findings = check.check(top, FileNameCodec.byteString(path));
-      if (repair && !findings.directories().isEmpty()) {
+      recountsOwners = repair && findings.hasWrongOwner();
+      if (recountsOwners) {
+        new QuotaClient(meta).recountOwners();
+      }
+      if (recountsOwners || (repair && !findings.directories().isEmpty())) {
         recounted = findings.directories();
         for (MischargedDirectory one : recounted) {
           recount(meta, one.directory());
@@ -74,8 +83,13 @@ final class QuotaCheckCommand extends AbstractQuotaCommand {
               .with("names", findings.names())
               .with("quotas", findings.quotas().stream().map(QuotaCheckCommand::toJson).toList())
               .with("miscounted", toJson(findings.directories()))
-              .with("recounted", toJson(recounted)));
+              .with("recounted", toJson(recounted))
+              .with("owners", ownersToJson(findings))
+              .with("owners_recounted", recountsOwners));
     } else {
+      if (recountsOwners) {
+        System.out.println("users and groups: recounted");
+      }
       recounted.forEach(
           one ->
               System.out.println(TerminalEscaper.escape(displayPath(one.path())) + ": recounted"));
@@ -96,17 +110,10 @@ final class QuotaCheckCommand extends AbstractQuotaCommand {
 
   private void print(QuotaCheckResult findings) {
     for (QuotaComparison one : findings.quotas()) {
-      String found = "%d bytes in %d inodes".formatted(one.bytes(), one.inodes());
-      String said =
-          switch (one.outcome()) {
-            case RIGHT -> found + ", as counted";
-            case CHANGING -> "about " + found + "; not compared, because it is being written";
-            case WRONG ->
-                "%s, but %d bytes in %d inodes are counted"
-                    .formatted(found, one.counted().getBytes(), one.counted().getInodes());
-          };
+      String said = describe(one.outcome(), one.bytes(), one.inodes(), one.counted());
       System.out.println(TerminalEscaper.escape(displayPath(one.path())) + ": " + said);
     }
+    printOwners(findings.owners());
     for (MischargedDirectory one : findings.directories()) {
       System.out.printf(
           "%s: %d of its entries are charged to the wrong quotas%n",
@@ -115,6 +122,39 @@ final class QuotaCheckCommand extends AbstractQuotaCommand {
     System.out.printf(
         "checked %d entries and %d quotas: %s%n",
         findings.names(), findings.quotas().size(), verdict(findings));
+  }
+
+  /** Names only the owners that are not right, because there may be thousands. */
+  private static void printOwners(List<OwnerComparison> owners) {
+    List<OwnerComparison> named =
+        owners.stream().filter(one -> one.outcome() != ComparisonOutcome.RIGHT).toList();
+    OwnerQuotaReport report = report(named);
+    for (OwnerComparison one : named) {
+      System.out.println(
+          TerminalEscaper.escape(report.label(one.counted().getOwner()))
+              + ": "
+              + describe(one.outcome(), one.bytes(), one.inodes(), one.counted()));
+    }
+    if (!owners.isEmpty()) {
+      System.out.printf(
+          "users and groups: %d of %d as counted%n", owners.size() - named.size(), owners.size());
+    }
+  }
+
+  private static OwnerQuotaReport report(List<OwnerComparison> owners) {
+    return new OwnerQuotaReport(owners.stream().map(one -> one.counted().getOwner()).toList());
+  }
+
+  private static String describe(
+      ComparisonOutcome outcome, long bytes, long inodes, QuotaUse counted) {
+    String found = "%d bytes in %d inodes".formatted(bytes, inodes);
+    return switch (outcome) {
+      case RIGHT -> found + ", as counted";
+      case CHANGING -> "about " + found + "; not compared, because it is being written";
+      case WRONG ->
+          "%s, but %d bytes in %d inodes are counted"
+              .formatted(found, counted.getBytes(), counted.getInodes());
+    };
   }
 
   private String verdict(QuotaCheckResult findings) {
@@ -126,19 +166,38 @@ final class QuotaCheckCommand extends AbstractQuotaCommand {
               + " --repair' finds them")
           .formatted(name);
     }
-    return repair || findings.directories().isEmpty()
+    return repair || (findings.directories().isEmpty() && !findings.hasWrongOwner())
         ? "differences remain that a recount does not repair"
         : "--repair recounts them";
   }
 
   private static JsonObject toJson(QuotaComparison one) {
-    return new JsonObject()
-        .with("path", displayPath(one.path()))
-        .with("outcome", one.outcome().name().toLowerCase(Locale.ROOT))
-        .with("found_bytes", one.bytes())
-        .with("counted_bytes", one.counted().getBytes())
-        .with("inodes_found", one.inodes())
-        .with("inodes_counted", one.counted().getInodes());
+    JsonObject subject = new JsonObject().with("path", displayPath(one.path()));
+    return withOutcome(subject, one.outcome(), one.bytes(), one.inodes(), one.counted());
+  }
+
+  private static List<JsonObject> ownersToJson(QuotaCheckResult findings) {
+    OwnerQuotaReport report = report(findings.owners());
+    return findings.owners().stream()
+        .map(
+            one ->
+                withOutcome(
+                    report.toJson(one.counted().getOwner()),
+                    one.outcome(),
+                    one.bytes(),
+                    one.inodes(),
+                    one.counted()))
+        .toList();
+  }
+
+  private static JsonObject withOutcome(
+      JsonObject subject, ComparisonOutcome outcome, long bytes, long inodes, QuotaUse counted) {
+    return subject
+        .with("outcome", outcome.name().toLowerCase(Locale.ROOT))
+        .with("found_bytes", bytes)
+        .with("counted_bytes", counted.getBytes())
+        .with("inodes_found", inodes)
+        .with("inodes_counted", counted.getInodes());
   }
 
   private static List<JsonObject> toJson(List<MischargedDirectory> directories) {

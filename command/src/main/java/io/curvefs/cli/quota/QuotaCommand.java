@@ -3,31 +3,35 @@ package io.curvefs.cli.quota;
 import com.google.protobuf.ByteString;
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
-import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.usage.OwnerUsage;
 import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.meta.usage.QuotaClient.QuotaUsageReport;
 import io.curvefs.client.paths.DirectoryPathResolver;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.client.tree.snapshot.SnapshotLimits;
 import io.curvefs.id.InodeId;
+import io.curvefs.posix.QuotaOwners;
 import io.curvefs.proto.Quota;
+import io.curvefs.proto.QuotaOwner;
 import io.curvefs.proto.QuotaUse;
 import java.io.IOException;
+import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Parent of the commands that manage directory quotas. */
+/** Parent of the commands that manage quotas. */
 @Command(
     name = "quota",
     description = {
-      "Limit the bytes and inodes of a file system or directory tree.",
+      "Limit the bytes and inodes of a file system, directory tree, user or group.",
       "Paths are relative to the root of the file system; / is the whole file system."
           + " An operation that would exceed a quota fails with 'Disk quota exceeded', or"
           + " with 'No space left on device' for the quota on /. See"
@@ -35,7 +39,7 @@ import picocli.CommandLine.Parameters;
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
-      QuotaCommand.SetQuotaCommand.class,
+      SetQuotaCommand.class,
       GetQuotaCommand.class,
       QuotaCommand.ListQuotasCommand.class,
       QuotaCommand.RemoveQuotaCommand.class,
@@ -44,23 +48,24 @@ import picocli.CommandLine.Parameters;
 public final class QuotaCommand {
   private QuotaCommand() {}
 
-  private static boolean isOver(QuotaUse use) {
+  static boolean isOver(QuotaUse use) {
     Quota quota = use.getQuota();
     return (quota.getBytesMax() != 0 && use.getBytes() > quota.getBytesMax())
         || (quota.getInodesMax() != 0 && use.getInodes() > quota.getInodesMax());
   }
 
-  static void print(Map<String, QuotaUse> uses, boolean isCounting) {
-    TextTable table = new TextTable("PATH", "BYTES", "LIMIT", "INODES", "LIMIT", "");
+  static void print(String heading, Map<String, QuotaUse> uses, boolean isCounting) {
+    TextTable table = new TextTable(heading, "BYTES", "LIMIT", "INODES", "LIMIT", "");
     StringBuilder snapshots = new StringBuilder();
     uses.forEach(
         (path, use) -> {
           Quota quota = use.getQuota();
+          boolean hasUsage = !use.getOwner().equals(QuotaOwners.DEFAULT_USER);
           table.row(
               path,
-              ByteSize.text(use.getBytes()),
+              hasUsage ? ByteSize.text(use.getBytes()) : "-",
               quota.getBytesMax() == 0 ? "-" : ByteSize.text(quota.getBytesMax()),
-              use.getInodes(),
+              hasUsage ? Long.toString(use.getInodes()) : "-",
               quota.getInodesMax() == 0 ? "-" : Long.toString(quota.getInodesMax()),
               isOver(use) ? "over" : "");
           if (quota.hasSnapshotBytesMax()) {
@@ -80,10 +85,13 @@ public final class QuotaCommand {
   }
 
   static JsonObject toJson(String path, QuotaUse use, boolean isCounting) {
+    return withUsage(
+        new JsonObject().with("path", path).with("inode", use.getDirectory()), use, isCounting);
+  }
+
+  static JsonObject withUsage(JsonObject subject, QuotaUse use, boolean isCounting) {
     boolean limitsSnapshots = use.getQuota().hasSnapshotBytesMax();
-    return new JsonObject()
-        .with("path", path)
-        .with("inode", use.getDirectory())
+    return subject
         .with("bytes", use.getBytes())
         .with("bytes_max", use.getQuota().getBytesMax())
         .with("inodes", use.getInodes())
@@ -95,92 +103,8 @@ public final class QuotaCommand {
   }
 
   @Command(
-      name = "set",
-      description = {
-        "Set or change a directory's quota, and wait until its usage is counted.",
-        "An omitted limit is unchanged; 0 removes that of --bytes or --inodes. Ctrl-C stops the wait, but"
-            + " counting continues."
-      },
-      footerHeading = "%nExamples:%n",
-      footer = {
-        "  curvefs quota set train /users/ann --bytes 10G --inodes 100000 --meta HOST1:6700",
-        "  curvefs quota set train / --bytes 50T --meta HOST1:6700    the whole file system"
-      })
-  static final class SetQuotaCommand extends AbstractQuotaCommand {
-    @Parameters(index = "1", paramLabel = "PATH", description = "Path within the file system.")
-    private String path;
-
-    @Option(
-        names = "--bytes",
-        paramLabel = "SIZE",
-        description = "Limit on the total length of all files, such as 10G.")
-    private @Nullable String bytes;
-
-    @Option(
-        names = "--inodes",
-        paramLabel = "N",
-        description = "Limit on the number of files, directories and links.")
-    private @Nullable Long inodes;
-
-    @Option(
-        names = "--snapshot-bytes",
-        paramLabel = "SIZE|off",
-        description =
-            "Separate limit on the summed sizes of the snapshots that users take. 0 forbids them;"
-                + " off removes the limit.")
-    private @Nullable String snapshotBytes;
-
-    @Override
-    public Integer call() throws IOException {
-      Long bytesMax = bytes == null ? null : ByteSize.parse("--bytes", bytes);
-      Long snapshotBytesMax =
-          snapshotBytes == null || snapshotBytes.equals("off")
-              ? null
-              : ByteSize.parse("--snapshot-bytes", snapshotBytes);
-      if (bytesMax == null && inodes == null && snapshotBytes == null) {
-        throw new IllegalArgumentException(
-            "no limit given: pass --bytes SIZE, --inodes N or --snapshot-bytes SIZE");
-      }
-      if (inodes != null && inodes < 0) {
-        throw new IllegalArgumentException("option --inodes must not be negative");
-      }
-
-      try (MetaClient meta = open("set")) {
-        InodeId directory = directory(meta, path);
-        Quota.Builder quota = namespace(meta).attributes(directory).extras().getQuota().toBuilder();
-        if (bytesMax != null) {
-          quota.setBytesMax(bytesMax);
-        }
-        if (inodes != null) {
-          quota.setInodesMax(inodes);
-        }
-        if (snapshotBytesMax != null) {
-          quota.setSnapshotBytesMax(snapshotBytesMax);
-        } else if (snapshotBytes != null) {
-          quota.clearSnapshotBytesMax();
-        }
-        new QuotaClient(meta).set(directory, quota.build());
-        if (snapshotBytesMax != null) {
-          try (ProgressLine progress = new ProgressLine()) {
-            progress.show(
-                "searching for existing snapshots; if interrupted, run the command again");
-            SnapshotLimits.chargeExisting(namespace(meta), directory);
-          }
-        }
-
-        QuotaUse use = requireQuota(awaitUsage(meta, directory).get(directory), path);
-        print(Map.of(displayPath(path), use), false);
-        if (isOver(use)) {
-          System.out.println(
-              TerminalEscaper.escape(displayPath(path))
-                  + " is already over its quota: existing files are kept, but it cannot grow");
-        }
-      }
-      return 0;
-    }
-  }
-
-  @Command(name = "list", description = "List all quotas at or below a path.")
+      name = "list",
+      description = "List all quotas at or below a path, or those of users and groups.")
   static final class ListQuotasCommand extends AbstractQuotaCommand {
     @Parameters(
         index = "1",
@@ -193,8 +117,17 @@ public final class QuotaCommand {
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
 
+    @Option(
+        names = "--owners",
+        description = "List the usage and limits of all users and groups instead.")
+    private boolean owners;
+
     @Override
     public Integer call() throws IOException {
+      if (owners) {
+        listOwners();
+        return 0;
+      }
       try (MetaClient meta = open("list")) {
         directory(meta, path);
         String top = displayPath(path);
@@ -217,29 +150,82 @@ public final class QuotaCommand {
         } else if (uses.isEmpty()) {
           System.out.println("no quotas at or below " + TerminalEscaper.escape(top));
         } else {
-          print(uses, counted.isRecounting());
+          print("PATH", uses, counted.isRecounting());
+        }
+        if (!json && meta.fileSystem().getOwnerQuotas()) {
+          System.out.println("--owners lists the quotas of users and groups");
         }
       }
       return 0;
+    }
+
+    private void listOwners() throws IOException {
+      if (!displayPath(path).equals("/")) {
+        throw new IllegalArgumentException(
+            "--owners takes no PATH: 'curvefs summary --by user' shows the usage in a directory");
+      }
+      OwnerUsage usage;
+      try (MetaClient meta = open("list")) {
+        usage = fetchOwners(meta);
+      }
+      Set<QuotaOwner> all = usage.stored().keySet();
+      OwnerQuotaReport report = new OwnerQuotaReport(all);
+      if (json) {
+        JsonOutput.print(all.stream().map(owner -> report.toJson(usage, owner)).toList());
+      } else if (all.isEmpty()) {
+        System.out.println("no quotas of users or groups");
+      } else {
+        report.print(usage, all);
+      }
     }
   }
 
   @Command(
       name = "remove",
-      description = "Remove a directory's quota. Quotas above and below it are kept.")
+      description = {
+        "Remove the quota of a directory, user or group.",
+        "Quotas above and below a directory are kept. A user then has the default, if there is one."
+      })
   static final class RemoveQuotaCommand extends AbstractQuotaCommand {
-    @Parameters(index = "1", paramLabel = "PATH", description = "Path within the file system.")
-    private String path;
+    @Parameters(
+        index = "1",
+        arity = "0..1",
+        paramLabel = "PATH",
+        description = "Path within the file system.")
+    private @Nullable String path;
+
+    @Mixin private QuotaOwnerOptions owners = new QuotaOwnerOptions();
 
     @Override
     public Integer call() throws IOException {
+      QuotaOwner owner = owners.select(path);
+      String said = owner == null ? remove(QuotaOwnerOptions.requirePath(path)) : remove(owner);
+      awaitMounts();
+      System.out.println(TerminalEscaper.escape(said));
+      return 0;
+    }
+
+    private String remove(String within) throws IOException {
       try (MetaClient meta = open("remove")) {
-        InodeId directory = directory(meta, path);
-        requireQuota(fetchUsage(meta).uses().get(directory), path);
+        InodeId directory = directory(meta, within);
+        requireQuota(fetchUsage(meta).uses().get(directory), within);
         new QuotaClient(meta).set(directory, null);
       }
-      System.out.println(TerminalEscaper.escape(displayPath(path)) + " no longer has a quota");
-      return 0;
+      return displayPath(within) + " no longer has a quota";
+    }
+
+    private String remove(QuotaOwner owner) throws IOException {
+      String label = new OwnerQuotaReport(List.of(owner)).label(owner);
+      try (MetaClient meta = open("remove")) {
+        if (!fetchOwner(meta, owner).hasOwnQuota(owner)) {
+          throw noQuota(label);
+        }
+        new QuotaClient(meta).setForOwner(owner, null);
+        return label
+            + (fetchOwner(meta, owner).of(owner).hasQuota()
+                ? " now has the default quota"
+                : " no longer has a quota");
+      }
     }
   }
 }

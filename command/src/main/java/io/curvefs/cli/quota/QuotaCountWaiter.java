@@ -60,7 +60,37 @@ public final class QuotaCountWaiter {
       stalled = isEqual ? stalled + 1 : 0;
       last = now;
     }
-    throw new IOException(
+    throw stalled();
+  }
+
+  /** Returns roughly how many inodes do not count for their owners yet, and 0 if exactly none. */
+  @FunctionalInterface
+  interface RemainderPoll {
+    long fetch() throws IOException;
+  }
+
+  /** Like {@link PollDelay}. */
+  @FunctionalInterface
+  interface RemainderDelay {
+    void after(long inodes) throws IOException;
+  }
+
+  /** Waits until all inodes count for their owners. That work stays within each Raft group. */
+  static void awaitOwners(RemainderPoll poll, RemainderDelay pause) throws IOException {
+    long left = poll.fetch();
+    for (int stalled = 0; left > 0; ) {
+      if (stalled == STALLED_POLLS_MAX) {
+        throw stalled();
+      }
+      pause.after(left);
+      long now = poll.fetch();
+      stalled = now == left ? stalled + 1 : 0;
+      left = now;
+    }
+  }
+
+  private static IOException stalled() {
+    return new IOException(
         "the metaservers are still counting, but no total has changed for a minute;"
             + " counting continues in the background: 'curvefs quota list' shows its progress,"
             + " 'curvefs cluster' the health of the servers");

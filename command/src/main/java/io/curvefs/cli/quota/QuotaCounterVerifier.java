@@ -5,12 +5,17 @@ import io.curvefs.cli.quota.QuotaUsageScan.MischargedDirectory;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.usage.OwnerUsage;
 import io.curvefs.id.InodeId;
+import io.curvefs.posix.QuotaOwners;
+import io.curvefs.proto.QuotaOwner;
 import io.curvefs.proto.QuotaUse;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
 import java.util.function.LongConsumer;
 
 /**
@@ -40,11 +45,23 @@ public final class QuotaCounterVerifier {
   public record QuotaComparison(
       ByteString path, QuotaUse counted, long bytes, long inodes, ComparisonOutcome outcome) {}
 
+  /** An owner's counters and the usage that a walk of the whole file system found. */
+  public record OwnerComparison(
+      QuotaUse counted, long bytes, long inodes, ComparisonOutcome outcome) {}
+
   /** The result of a check, with the number of entries examined. */
   public record QuotaCheckResult(
-      long names, List<QuotaComparison> quotas, List<MischargedDirectory> directories) {
+      long names,
+      List<QuotaComparison> quotas,
+      List<MischargedDirectory> directories,
+      List<OwnerComparison> owners) {
+    public boolean hasWrongOwner() {
+      return owners.stream().anyMatch(one -> one.outcome == ComparisonOutcome.WRONG);
+    }
+
     public boolean hasDifference() {
       return !directories.isEmpty()
+          || hasWrongOwner()
           || quotas.stream().anyMatch(one -> one.outcome == ComparisonOutcome.WRONG);
     }
   }
@@ -59,15 +76,24 @@ public final class QuotaCounterVerifier {
   public QuotaCheckResult check(InodeId top, ByteString path) throws IOException {
     QuotaCheckResult first = walk(top, path);
     if (first.directories.isEmpty()
+        && first.owners.stream().allMatch(one -> one.outcome == ComparisonOutcome.RIGHT)
         && first.quotas.stream().allMatch(one -> one.outcome == ComparisonOutcome.RIGHT)) {
       return first;
     }
 
     QuotaCheckResult second = walk(top, path);
+    Set<OwnerComparison> earlier = Set.copyOf(first.owners);
     return new QuotaCheckResult(
         second.names,
         second.quotas.stream().map(one -> confirmed(one, first)).toList(),
-        second.directories.stream().filter(first.directories::contains).toList());
+        second.directories.stream().filter(first.directories::contains).toList(),
+        second.owners.stream().map(one -> confirmed(one, earlier)).toList());
+  }
+
+  private static OwnerComparison confirmed(OwnerComparison one, Set<OwnerComparison> earlier) {
+    return one.outcome != ComparisonOutcome.WRONG || earlier.contains(one)
+        ? one
+        : new OwnerComparison(one.counted, one.bytes, one.inodes, ComparisonOutcome.CHANGING);
   }
 
   private static QuotaComparison confirmed(QuotaComparison one, QuotaCheckResult earlier) {
@@ -79,6 +105,8 @@ public final class QuotaCounterVerifier {
 
   private QuotaCheckResult walk(InodeId top, ByteString path) throws IOException {
     Map<InodeId, QuotaUse> before = sums.awaitUsage();
+    boolean hasOwners = top.equals(InodeId.ROOT) && meta.fileSystem().getOwnerQuotas();
+    OwnerUsage ownersBefore = hasOwners ? awaitOwners() : null;
     QuotaUsageScan census =
         new QuotaUsageScan(new NamespaceClient(meta, MetaOptions.DEFAULTS), progress);
     census.walk(top, path);
@@ -90,17 +118,52 @@ public final class QuotaCounterVerifier {
         .forEach(
             (directory, found) -> {
               QuotaUse counted = after.getOrDefault(directory, QuotaUse.getDefaultInstance());
-              ComparisonOutcome outcome = ComparisonOutcome.RIGHT;
-              if (counted.getBytes() != found.bytes() || counted.getInodes() != found.inodes()) {
-                boolean isUnchanged =
-                    counted.equals(before.getOrDefault(directory, QuotaUse.getDefaultInstance()));
-                outcome = isUnchanged ? ComparisonOutcome.WRONG : ComparisonOutcome.CHANGING;
-              }
+              ComparisonOutcome outcome =
+                  compare(
+                      before.getOrDefault(directory, QuotaUse.getDefaultInstance()),
+                      counted,
+                      found.bytes(),
+                      found.inodes());
               quotas.add(
                   new QuotaComparison(
                       found.path(), counted, found.bytes(), found.inodes(), outcome));
             });
 
-    return new QuotaCheckResult(census.names(), quotas, census.mischarged());
+    return new QuotaCheckResult(
+        census.names(),
+        quotas,
+        census.mischarged(),
+        ownersBefore == null ? List.of() : compareOwners(ownersBefore, census.owners()));
+  }
+
+  private OwnerUsage awaitOwners() throws IOException {
+    AbstractQuotaCommand.awaitOwners(meta);
+    return AbstractQuotaCommand.fetchOwners(meta);
+  }
+
+  private List<OwnerComparison> compareOwners(OwnerUsage before, Map<QuotaOwner, QuotaUse> sums)
+      throws IOException {
+    OwnerUsage after = awaitOwners();
+    Set<QuotaOwner> owners = new TreeSet<>(QuotaOwners.ORDER);
+    owners.addAll(after.stored().keySet());
+    owners.addAll(sums.keySet());
+    owners.remove(QuotaOwners.DEFAULT_USER);
+    List<OwnerComparison> compared = new ArrayList<>();
+    for (QuotaOwner owner : owners) {
+      QuotaUse found = sums.getOrDefault(owner, QuotaUse.getDefaultInstance());
+      QuotaUse counted = after.of(owner);
+      ComparisonOutcome outcome =
+          compare(before.of(owner), counted, found.getBytes(), found.getInodes());
+      compared.add(new OwnerComparison(counted, found.getBytes(), found.getInodes(), outcome));
+    }
+    return compared;
+  }
+
+  private static ComparisonOutcome compare(
+      QuotaUse before, QuotaUse after, long bytes, long inodes) {
+    if (after.getBytes() == bytes && after.getInodes() == inodes) {
+      return ComparisonOutcome.RIGHT;
+    }
+    return after.equals(before) ? ComparisonOutcome.WRONG : ComparisonOutcome.CHANGING;
   }
 }

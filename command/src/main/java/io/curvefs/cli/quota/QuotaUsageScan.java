@@ -8,6 +8,9 @@ import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.posix.QuotaOwners;
+import io.curvefs.proto.QuotaOwner;
+import io.curvefs.proto.QuotaUse;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -35,6 +38,7 @@ final class QuotaUsageScan {
   /** The subdirectories found so far in the directory that is being listed, last first. */
   private final Deque<DirectoryQuotas> found = new ArrayDeque<>();
 
+  private final Map<QuotaOwner, QuotaUse> owners = new HashMap<>();
   private long names;
 
   /** The usage below a directory that has a quota. */
@@ -64,6 +68,7 @@ final class QuotaUsageScan {
    */
   void walk(InodeId top, ByteString path) throws ErrorCodeException {
     Attributes directory = namespace.attributes(top);
+    addToOwners(directory);
     List<Long> above = new ArrayList<>(directory.extras().getTreesList());
     above.remove(Long.valueOf(top.value()));
     PagedTreeWalker<DirectoryQuotas> walker =
@@ -148,7 +153,25 @@ final class QuotaUsageScan {
     }
   }
 
+  private void addToOwners(Attributes inode) {
+    for (QuotaOwner owner : QuotaOwners.of(inode.uid(), inode.gid(), inode.extras())) {
+      QuotaUse sum = owners.getOrDefault(owner, QuotaUse.getDefaultInstance());
+      owners.put(
+          owner,
+          sum.toBuilder()
+              .setBytes(sum.getBytes() + inode.quotaBytes())
+              .setInodes(sum.getInodes() + 1)
+              .build());
+    }
+  }
+
+  /** Returns the usage of each owner in the tree, including its top directory. */
+  Map<QuotaOwner, QuotaUse> owners() {
+    return owners;
+  }
+
   private void add(Attributes inode, List<Long> trees) {
+    addToOwners(inode);
     for (long tree : trees) {
       sums.computeIfPresent(
           new InodeId(tree),

@@ -23,12 +23,21 @@ public final class UserNames {
 
   /** Returns the names of those unsigned uids that this host resolves in time. */
   public static Map<Long, String> of(Collection<Long> uids) {
+    return namesOf("passwd", uids);
+  }
+
+  /** Like {@link #of}, for gids. */
+  public static Map<Long, String> ofGroups(Collection<Long> gids) {
+    return namesOf("group", gids);
+  }
+
+  private static Map<Long, String> namesOf(String database, Collection<Long> ids) {
     Map<Long, String> names = new HashMap<>();
-    if (uids.isEmpty()) {
+    if (ids.isEmpty()) {
       return names; // getent would list all users
     }
     for (String[] fields :
-        entries("passwd", uids.stream().distinct().limit(UIDS_MAX).map(String::valueOf).toList())) {
+        entries(database, ids.stream().distinct().limit(UIDS_MAX).map(String::valueOf).toList())) {
       names.putIfAbsent(Long.parseLong(fields[2]), fields[0]);
     }
     return names;

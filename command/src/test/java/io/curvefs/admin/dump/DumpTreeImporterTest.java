@@ -294,7 +294,9 @@ class DumpTreeImporterTest extends InspectionFixture {
     try (OutputStream out = Files.newOutputStream(file)) {
       DumpWriter writer =
           new DumpWriter(
-              out, DumpHeader.of(mount.meta.fileSystem(), uuid, Timestamp.getDefaultInstance(), 1));
+              out,
+              DumpHeader.of(
+                  mount.meta.fileSystem(), uuid, Timestamp.getDefaultInstance(), 1, List.of()));
       for (DumpEntry entry : entries) {
         writer.add(entry);
       }

@@ -6,14 +6,19 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
+import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.OrdinaryUser;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
+import io.curvefs.e2e.fixture.TreeCommands;
 import io.curvefs.metaserver.state.LinkLists;
 import java.io.FileOutputStream;
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -23,6 +28,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
@@ -62,13 +68,11 @@ class QuotaTest {
     return List.of(use.at("/bytes").asLong(), use.at("/inodes").asLong());
   }
 
-  /** Returns when the mount has heard of it, which it does as of any attribute. */
   private static void set(Mount mount, String path, Object... limits) {
     Object[] arguments = new Object[limits.length + 1];
     arguments[0] = path;
     System.arraycopy(limits, 0, arguments, 1, limits.length);
     quota("set", mount, arguments).ok();
-    mount.dropCaches();
   }
 
   private static void run(Mount mount, String script) {
@@ -263,9 +267,11 @@ class QuotaTest {
   @Tag("long")
   void a_mount_of_a_subdirectory_shows_its_quota_and_when_killed_leaves_what_it_committed()
       throws IOException {
-    run(one, "mkdir -p home/ann");
-    set(one, "/home", "--bytes", "8M", "--inodes", 100);
-    Mount killed = SharedCluster.get().mount("quotas", "subdir=/home/ann");
+    // Its own file system, whose later settings the killed mount does not confirm.
+    Mount host = SharedCluster.get().mount(SharedCluster.newFileSystem(Storage.BUCKET));
+    run(host, "mkdir -p home/ann");
+    set(host, "/home", "--bytes", "8M", "--inodes", 100);
+    Mount killed = SharedCluster.get().mount(host.fileSystem(), "subdir=/home/ann");
     run(killed, "head -c 2M /dev/zero > kept");
     assertThat(
             Shell.bash(
@@ -278,9 +284,15 @@ class QuotaTest {
     assertThatThrownBy(lost::close).isInstanceOf(IOException.class);
     Shell.run("umount", "-l", killed.root()).ok();
 
-    assertThat(quota("check", one, "/home").ok().out()).contains("as counted");
-    run(one, "rm home/ann/lost; head -c 6M /dev/zero > home/ann/more");
-    assertThat(refused(one, "echo >> home/ann/more")).contains(EDQUOT);
+    assertThat(quota("check", host, "/home").ok().out()).contains("as counted");
+    run(host, "rm home/ann/lost; head -c 6M /dev/zero > home/ann/more");
+    assertThat(refused(host, "echo >> home/ann/more")).contains(EDQUOT);
+
+    Shell.Result unconfirmed = quota("set", host, "/home", "--bytes", "9M");
+    assertThat(unconfirmed.exit()).isEqualTo(3);
+    assertThat(unconfirmed.err()).contains("not yet confirmed by mount");
+    run(host, "echo >> home/ann/more");
+    host.unmount();
   }
 
   @Test
@@ -297,6 +309,60 @@ class QuotaTest {
     assertThat(Shell.bash(mount.root(), "df -B1M --output=size,avail . | tail -1 | xargs"))
         .isEqualTo("3 0\n");
     run(mount, "rm f; head -c 2M /dev/zero > g");
+    quota("check", mount).ok();
+    mount.unmount();
+  }
+
+  @Test
+  void a_user_is_held_to_their_quota_on_volumes_and_sees_only_their_own(@TempDir Path home)
+      throws Exception {
+    Cluster cluster = SharedCluster.get();
+    Mount mount = cluster.mount(SharedCluster.newFileSystem(Storage.VOLUME, "--trash", "1d"));
+    Shell.run("chmod", "711", home, cluster.directory()).ok();
+    run(mount, "chmod 1777 .; truncate -s 2M gift");
+    quota("set", mount, "--default-user", "--bytes", "3M").ok();
+    quota("set", mount, "--group", 61050, "--inodes", 50).ok();
+    quota("set", mount, "--group", 61051, "--inodes", 50).ok();
+    String in = "export LC_ALL=C; cd " + mount.root() + "; ";
+    try (OrdinaryUser user = new OrdinaryUser(61001, 61050, home.resolve("user"), cluster, mount)) {
+      user.sh(in + "head -c 2M /dev/zero > first; ln first link; chgrp 61050 first").ok();
+      assertThat(user.sh(in + "head -c 2M /dev/zero > second").out()).contains(EDQUOT);
+      user.sh(in + "rm second").ok();
+      assertThat(refused(mount, "chown 61001 gift")).contains(EDQUOT);
+
+      JsonNode own =
+          json(user.run(List.of("curvefs", "quota", "get", mount.root().toString(), "--json")).ok())
+              .get("owner_quotas");
+      assertThat(own.findValuesAsString("name")).containsExactly("61001", "61050");
+      assertThat(own.findValuesAsString("bytes")).containsExactly("2097152", "2097152");
+      assertThat(user.run(List.of("curvefs", "quota", "get", mount.root().toString())).ok().out())
+          .contains("user 61001", "3.0 MiB");
+
+      user.sh(in + "rm link; rm first").ok();
+      run(mount, "chown 61001 gift");
+      List<String> restore = List.of("curvefs", "trash", "restore", mount.path("first").toString());
+      assertThat(user.run(restore).out()).containsIgnoringCase(EDQUOT);
+      user.sh(in + "rm gift").ok();
+      user.run(restore).ok();
+    }
+    assertThat(quota("check", mount).ok().out()).contains("users and groups", "no difference");
+    mount.unmount();
+  }
+
+  @Test
+  void a_clone_counts_for_its_owner_and_a_snapshot_does_not() {
+    Mount mount = SharedCluster.get().mount(SharedCluster.newFileSystem(Storage.BUCKET));
+    run(mount, "mkdir d; head -c 1M /dev/zero > d/f; chown 61001 d/f");
+    quota("set", mount, "--user", 61001, "--bytes", "2M", "--inodes", 2).ok();
+
+    TreeCommands.cloneTree(mount.path("d"), mount.path("fits")).ok();
+    assertThat(TreeCommands.cloneTree(mount.path("d"), mount.path("more")).err())
+        .containsIgnoringCase(EDQUOT);
+    InProcessCommand.curvefs("snapshot", "create", mount.path("d"), "v1").ok();
+
+    JsonNode use = json(quota("get", mount, "--user", 61001, "--json").ok());
+    assertThat(List.of(use.get("bytes").asLong(), use.get("inodes").asLong()))
+        .containsExactly(2 * MIB, 2L);
     quota("check", mount).ok();
     mount.unmount();
   }

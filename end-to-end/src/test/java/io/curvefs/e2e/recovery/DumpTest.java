@@ -99,8 +99,11 @@ class DumpTest {
           .ok();
     }
     run(old, "quota", "set", "all", "/limited", "--bytes", "1M", "--inodes", "10").ok();
+    run(old, "quota", "set", "all", "--default-user", "--bytes", "1T").ok();
+    run(old, "quota", "set", "all", "--group", "4000000000", "--inodes", "7").ok();
     String described = Shell.bash(before.root(), DESCRIBE);
     String quotas = run(old, "quota", "list", "all").ok().out();
+    String owners = run(old, "quota", "list", "all", "--owners").ok().out();
     Path dump = directory.resolve("all.jsonl.gz");
     assertThat(run(old, "dump", "all", dump, "--release").oneLineError()).contains("is mounted");
     before.unmount();
@@ -121,6 +124,10 @@ class DumpTest {
         .contains("posix_acl_default", "posix_acl_access", "security.capability")
         .isEqualTo(described);
     assertThat(run(next, "quota", "list", "moved").ok().out()).isEqualTo(quotas);
+    run(next, "quota", "check", "moved").ok(); // waits for the count
+    assertThat(run(next, "quota", "list", "moved", "--owners").ok().out())
+        .contains("group 4000000000")
+        .isEqualTo(owners);
     assertThat(json(next.fs("info", "moved", "--json")).get("trash_seconds").asInt())
         .isEqualTo(86_400);
     run(next, "dump", "moved", directory.resolve("again")).ok();

@@ -80,12 +80,14 @@ class RecoverTest {
         .ok();
     Shell.bash(before.root(), "mkdir ckpt; head -c 5M /dev/urandom > ckpt/step1");
     run(old, "quota", "set", name, "/ckpt", "--bytes", "1G").ok();
+    run(old, "quota", "set", name, "--user", "61001", "--bytes", "1G").ok();
     before.awaitSmallWrites();
     holdPuts("_0_11");
     Shell.bash(before.root(), "echo ckpt/step1 > latest");
     run(old, "fs", "backup", name).ok();
     String described = Shell.bash(before.root(), DESCRIBE);
     String quotas = run(old, "quota", "list", name).ok().out();
+    String owners = run(old, "quota", "list", name, "--owners").ok().out();
     Shell.bash(
         before.root(),
         "cd ckpt; head -c 200002 /dev/urandom > step2; rm step1; head -c 200003 /dev/urandom > step3; rm step2");
@@ -106,6 +108,10 @@ class RecoverTest {
     Mount after = next.mount(name, "cache_size=0");
     assertThat(Shell.bash(after.root(), DESCRIBE)).contains("step1").isEqualTo(described);
     assertThat(run(next, "quota", "list", name).ok().out()).isEqualTo(quotas);
+    run(next, "quota", "check", name).ok(); // waits for the count
+    assertThat(run(next, "quota", "list", name, "--owners").ok().out())
+        .contains("user 61001")
+        .isEqualTo(owners);
     assertThat(
             json(run(next, "fs", "info", name, "--json"))
                 .findValue("backup_interval_seconds")

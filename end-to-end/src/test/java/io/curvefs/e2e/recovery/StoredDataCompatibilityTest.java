@@ -122,6 +122,9 @@ class StoredDataCompatibilityTest {
         }
         if (!WITHOUT_FORMAT_11.contains(release)) {
           checkWriteIntentsAndHeldSpace();
+          if (!release.equals(LAST_WITHOUT_FORMAT_12)) {
+            checkOwnersAreCountedAfterTheHold();
+          }
         }
         curvefs("umount", work.resolve("train")).ok(); // waits for the journal's upload
         curvefs("umount", work.resolve("fast")).ok();
@@ -278,6 +281,26 @@ class StoredDataCompatibilityTest {
     assertThat(format.has("format_hold")).isEqualTo(isHeld);
     assertThat(asAdmin("fs", "info", "sdk", "--json"))
         .containsIgnoringWhitespaces("\"s3_client\":\"sdk\"");
+  }
+
+  private void checkOwnersAreCountedAfterTheHold() {
+    List<String> set =
+        line(
+            "quota",
+            "set",
+            "train",
+            "--default-user",
+            "--bytes=1T",
+            "--meta",
+            META,
+            "--token-file",
+            ROOT.resolve("admin.token"));
+    assertThat(curvefs(set.toArray()).oneLineError()).contains("need format version 13");
+    asAdmin("cluster", "format-version", "--release");
+    // The sample's last mounts may still have their sessions, and confirm nothing.
+    assertThat(curvefs(set.toArray()).exit()).isIn(0, 3);
+    assertThat(asAdmin("quota", "check", "train"))
+        .containsPattern("groups: (\\d+) of \\1 as counted");
   }
 
   /** A mount was killed while it overwrote two files, of which one is freed. */

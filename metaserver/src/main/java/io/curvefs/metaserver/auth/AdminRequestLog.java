@@ -144,6 +144,7 @@ final class AdminRequestLog {
           ENABLE_SNAPSHOT_LIMITS,
           ENABLE_WRITE_INTENTS,
           ENABLE_LINK_LISTS,
+          ENABLE_OWNER_QUOTAS,
           SET_BACKUP_INTERVAL,
           BACK_UP_NOW,
           SET_SMALL_WRITES,

@@ -96,6 +96,7 @@ public final class BucketBackupRows {
             .setCacheCluster(stored.getCacheCluster())
             .setTrashSeconds(stored.getTrashSeconds())
             .setWriteBack(stored.getWriteBack())
+            .setOwnerQuotas(stored.getOwnerQuotas())
             .setBackupIntervalSeconds(stored.getBackupIntervalSeconds());
     stored.getSourcesList().forEach(source -> allowed.addSources(allowed(source)));
     stored.getSitesList().forEach(site -> allowed.addSites(allowed(site)));

@@ -60,6 +60,7 @@ final class CoordinatorAccessPolicy {
       case REMOVE_SOURCE -> mayChange(grant, request.getRemoveSource().getFileSystem(), tables);
       case MOVE_SOURCES -> mayChange(grant, request.getMoveSources().getFileSystem(), tables);
       case ENABLE_SNAPSHOT_LIMITS -> mayChange(grant, request.getEnableSnapshotLimits(), tables);
+      case ENABLE_OWNER_QUOTAS -> mayChange(grant, request.getEnableOwnerQuotas(), tables);
       case ENABLE_LINK_LISTS -> mayChange(grant, request.getEnableLinkLists(), tables);
       case ENABLE_WRITE_INTENTS -> mayChange(grant, request.getEnableWriteIntents(), tables);
       case VIEW ->

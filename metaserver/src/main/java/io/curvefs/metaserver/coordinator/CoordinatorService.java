@@ -235,6 +235,8 @@ public final class CoordinatorService {
               leaderTerm, request.getRenewHold().getFileSystem(), request.getRenewHold().getId());
       case GET_HOLDS -> coordinator.query(tables -> HoldService.get(tables, request.getGetHolds()));
       case SET_TRASH -> fileSystems.setTrash(leaderTerm, request.getSetTrash());
+      case ENABLE_OWNER_QUOTAS ->
+          fileSystems.enableOwnerQuotas(leaderTerm, request.getEnableOwnerQuotas());
       case SET_WRITEBACK_RETENTION ->
           fileSystems.setWritebackRetention(leaderTerm, request.getSetWritebackRetention());
       case ENABLE_SNAPSHOT_LIMITS, ENABLE_WRITE_INTENTS, ENABLE_LINK_LISTS -> // for 0.9

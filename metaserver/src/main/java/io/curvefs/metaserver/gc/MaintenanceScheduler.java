@@ -201,6 +201,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
   private void recount(MetadataRaftGroup group, LeaderState leadership) {
     for (FileSystem fileSystem : fileSystems.get().values()) {
       attempt(group, () -> repeat(() -> recounts.step(group, leadership, fileSystem)));
+      attempt(group, () -> repeat(() -> recounts.countOwners(group, leadership, fileSystem)));
     }
   }
 

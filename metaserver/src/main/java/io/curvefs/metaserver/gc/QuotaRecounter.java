@@ -10,6 +10,7 @@ import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.state.ChildRows;
 import io.curvefs.metaserver.state.LinkLists;
 import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.state.OwnerQuotaRows;
 import io.curvefs.metaserver.state.TransactionLocks;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
@@ -32,17 +33,20 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Propagates a directory's quotas to its children after it gained or lost a quota or was moved into
  * another tree. Subdirectories are then recounted by their own groups. Also moves the charge of a
- * file that has lost a hard link to a remaining one. Crash-safe: the remaining work is recorded in
- * the rows.
+ * file that has lost a hard link to a remaining one, and counts existing inodes by owner.
+ * Crash-safe: the remaining work is recorded in the rows.
  */
 record QuotaRecounter(GroupLeaderClient groups) {
   private static final int DIRECTORIES_PER_STEP = 100;
   private static final int NAMES_PER_ENTRY = 500;
+  private static final int INODES_PER_ENTRY = 2000;
+  private static final int INODES_PER_ENTRY_UNDER_LOAD = 250;
 
   /**
    * Recounts a batch of a group's directories.
@@ -90,6 +94,31 @@ record QuotaRecounter(GroupLeaderClient groups) {
     }
     batch.send();
     BlockingProposer.propose(group, leadership, LogEntry.newBuilder().setMutation(done));
+    return true;
+  }
+
+  /**
+   * Counts a batch of the inodes that do not count for their owners yet.
+   *
+   * @return whether more work may remain
+   */
+  boolean countOwners(MetadataRaftGroup group, LeaderState leadership, FileSystem fileSystem)
+      throws ErrorCodeException {
+    if (!fileSystem.getOwnerQuotas()) {
+      return false;
+    }
+    Set<Long> partitions = OwnerQuotaRows.uncounted(group.rows(), fileSystem.getId()).keySet();
+    if (partitions.isEmpty()) {
+      return false;
+    }
+    Mutation.Builder step = Mutation.newBuilder().setFileSystem(fileSystem.getId());
+    step.addEffectsBuilder()
+        .getRecountBuilder()
+        .setDirectory(partitions.iterator().next())
+        .getOwnersBuilder()
+        .setInodesMax(
+            group.foreground().isPresent() ? INODES_PER_ENTRY_UNDER_LOAD : INODES_PER_ENTRY);
+    BlockingProposer.propose(group, leadership, LogEntry.newBuilder().setMutation(step));
     return true;
   }
 

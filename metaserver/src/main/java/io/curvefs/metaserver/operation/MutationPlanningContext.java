@@ -104,6 +104,11 @@ public interface MutationPlanningContext {
     return false;
   }
 
+  /** Whether the format version allows quotas of users and groups. */
+  default boolean hasOwnerQuotas() {
+    return false;
+  }
+
   /** Whether any session may have the inode open. The inode must be in this group. */
   boolean mayBeOpen(InodeId id);
 

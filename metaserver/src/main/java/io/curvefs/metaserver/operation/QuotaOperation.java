@@ -3,6 +3,7 @@ package io.curvefs.metaserver.operation;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.posix.QuotaOwners;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Recount;
@@ -11,8 +12,8 @@ import io.curvefs.proto.SetTrees;
 import java.util.List;
 
 /**
- * Sets or removes the quota of a directory tree. Existing contents are charged to the quota in the
- * background, and mounts enforce it.
+ * Sets or removes the quota of a directory tree or of an owner. Existing contents are charged to
+ * the quota in the background, and mounts enforce it.
  */
 final class QuotaOperation {
   private QuotaOperation() {}
@@ -26,14 +27,37 @@ final class QuotaOperation {
         || set.getQuota().getSnapshotBytesMax() < 0) {
       throw new ErrorCodeException(ErrorCode.EINVAL);
     }
+    if (set.hasOwner()) {
+      if (!id.equals(InodeId.ROOT)
+          || !QuotaOwners.canBeLimited(set.getOwner())
+          || set.getQuota().hasSnapshotBytesMax()) {
+        throw new ErrorCodeException(ErrorCode.EINVAL);
+      }
+      requireOwnerQuotas(context);
+    }
     return MutationPlan.of(id, Effect.newBuilder().setSetQuota(set));
   }
 
   static MutationPlan plan(Recount recount, MutationPlanningContext context)
       throws ErrorCodeException, CannotPlanYetException {
     InodeId id = OperationChecks.id(recount.getDirectory());
+    if (recount.hasOwners()) {
+      if (!recount.getOwners().getRestart()) { // only the leader proposes the steps
+        throw new ErrorCodeException(ErrorCode.EINVAL);
+      }
+      requireOwnerQuotas(context);
+      return MutationPlan.builder().step(id, Effect.newBuilder().setRecount(recount)).build();
+    }
     OperationChecks.directory(context, id);
     return MutationPlan.of(id, Effect.newBuilder().setRecount(recount.toBuilder().clearNumber()));
+  }
+
+  /** The coordinator has allowed them by now, so this server is about to learn the version. */
+  private static void requireOwnerQuotas(MutationPlanningContext context)
+      throws ErrorCodeException {
+    if (!context.hasOwnerQuotas()) {
+      throw new ErrorCodeException(ErrorCode.BUSY, "the format version is still being raised");
+    }
   }
 
   /** Adds the step that charges an inode to the quotas of its destination directory. */

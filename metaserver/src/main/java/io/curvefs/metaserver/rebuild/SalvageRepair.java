@@ -4,6 +4,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.state.InlineBlockRows;
 import io.curvefs.metaserver.state.InodeIndexes;
 import io.curvefs.metaserver.state.SharedSliceIndex;
+import io.curvefs.metaserver.store.OwnerQuotaKeys;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
@@ -57,6 +58,9 @@ record SalvageRepair(
 
   /** An outdated row may be one that a split has given to another group. */
   private void dropForeignRows(RebuiltGroup group) {
+    if (!isIn(group, ROOT)) {
+      group.deleteAll(OwnerQuotaKeys.limits(id()));
+    }
     for (int partition = 0; partition < fileSystem.getPartitionGroupsCount(); partition++) {
       if (fileSystem.getPartitionGroups(partition) != group.id()) {
         group.deleteAll(RowKeys.partition(id(), partition));

@@ -79,7 +79,10 @@ final class SalvageReplay implements LogEntryApplier<Outcome> {
       case SET_SECURITY_ATTRIBUTES -> List.of(effect.getSetSecurityAttributes().getInode());
       case SET_XATTR -> List.of(effect.getSetXattr().getInode());
       case REMOVE_XATTR -> List.of(effect.getRemoveXattr().getInode());
-      case SET_QUOTA -> List.of(effect.getSetQuota().getDirectory());
+      case SET_QUOTA ->
+          effect.getSetQuota().hasOwner()
+              ? List.of()
+              : List.of(effect.getSetQuota().getDirectory());
       case COMMIT_EXTENTS -> List.of(effect.getCommitExtents().getInode());
       case REPLACE_EXTENTS -> List.of(effect.getReplaceExtents().getInode());
       case COMMIT_BLOCKS -> List.of(effect.getCommitBlocks().getInode());

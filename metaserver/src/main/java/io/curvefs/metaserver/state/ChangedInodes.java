@@ -121,7 +121,10 @@ public final class ChangedInodes {
       case EMPTY_TRASH -> effect.getEmptyTrash().getInodesList();
       case SET_SECURITY_ATTRIBUTES -> List.of(effect.getSetSecurityAttributes().getInode());
       case PREALLOCATE -> List.of(effect.getPreallocate().getInode());
-      case SET_QUOTA -> List.of(effect.getSetQuota().getDirectory());
+      case SET_QUOTA ->
+          effect.getSetQuota().hasOwner()
+              ? List.of()
+              : List.of(effect.getSetQuota().getDirectory());
       case SET_TREES -> List.of(effect.getSetTrees().getInode());
       case INSERT_INODE,
           SET_LOCK,

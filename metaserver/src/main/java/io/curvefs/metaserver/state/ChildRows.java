@@ -4,6 +4,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.store.DerivedRows;
 import io.curvefs.metaserver.store.HoldKeys;
 import io.curvefs.metaserver.store.KeyRange;
+import io.curvefs.metaserver.store.OwnerQuotaKeys;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.SplitKeys;
@@ -108,6 +109,8 @@ public final class ChildRows {
           keepIf(row, isHere ? ownerOf(fileSystem, directory) : heir);
         });
     if (heir != child) {
+      // If the parent has the root directory, and so the owners' limits, the heir gets it too.
+      dropped.add(KeyRange.ofPrefix(OwnerQuotaKeys.all(fileSystem)));
       dropped.add(KeyRange.ofPrefix(HoldKeys.retainedSlices(fileSystem)));
       dropped.add(KeyRange.ofPrefix(HoldKeys.retainedBytes(fileSystem)));
     }

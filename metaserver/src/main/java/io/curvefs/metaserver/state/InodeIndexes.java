@@ -1,6 +1,7 @@
 package io.curvefs.metaserver.state;
 
 import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.store.OwnerQuotaKeys;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.Chunk;
@@ -29,6 +30,7 @@ public final class InodeIndexes {
         RowKeys.pendingWrites(fileSystem),
         RowKeys.pendingTruncations(fileSystem),
         RowKeys.quotaUses(fileSystem),
+        OwnerQuotaKeys.uses(fileSystem),
         RowKeys.sharedSlices(fileSystem));
   }
 
@@ -44,6 +46,9 @@ public final class InodeIndexes {
             .setBytes(partition.getBytes() + InodeRowUpdater.partitionBytesOf(inode))
             .setNextInode(Math.max(partition.getNextInode(), id + 1)));
     QuotaRows.count(rows, fileSystem, inode, 1);
+    if (OwnerQuotaRows.isCounted(partition, id)) {
+      OwnerQuotaRows.change(rows, fileSystem, null, inode);
+    }
     PendingWriteRows.add(rows, fileSystem, inode);
     if (inode.getPendingTruncationsCount() > 0) {
       rows.put(RowKeys.pendingTruncation(fileSystem, id), EMPTY_VALUE);

@@ -120,6 +120,7 @@ public final class InodeRowUpdater {
     if (inode.hasExtras()) {
       countExtras(inode.getId(), inode);
     }
+    countOwners(inode.getId(), inode);
     rows.put(RowKeys.inode(fileSystem, inode.getId()), inode);
   }
 
@@ -141,6 +142,14 @@ public final class InodeRowUpdater {
     if (more != 0) {
       Partition.Builder partition = partition(id);
       put(id, partition.setBytes(partition.getBytes() + more));
+    }
+  }
+
+  /** Updates the owners' usage for a row that is about to be replaced, or removed if null. */
+  private void countOwners(long id, @Nullable InodeOrBuilder after) {
+    InodeId inode = new InodeId(id);
+    if (OwnerQuotaRows.isCounted(namespace.partition(inode.partition()), id)) {
+      OwnerQuotaRows.change(rows, fileSystem, namespace.inode(inode), after);
     }
   }
 
@@ -226,6 +235,9 @@ public final class InodeRowUpdater {
       rows.put(key, inode.toByteArray());
       PendingWriteRows.add(rows, fileSystem, inode);
       QuotaRows.count(rows, fileSystem, inode, 1);
+      if (OwnerQuotaRows.isCounted(partition, inode.getId())) {
+        OwnerQuotaRows.change(rows, fileSystem, null, inode);
+      }
       partition
           .setInodes(partition.getInodes() + 1)
           .setNextInode(Math.max(partition.getNextInode(), inode.getId() + 1))
@@ -240,6 +252,7 @@ public final class InodeRowUpdater {
     if (inode.hasExtras()) {
       countExtras(id, null);
     }
+    countOwners(id, null);
     rows.delete(RowKeys.inode(fileSystem, id));
     PendingWriteRows.remove(rows, fileSystem, inode);
     removeXattrs(id);

@@ -22,6 +22,10 @@ import java.util.List;
 record QuotaEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater inodes) {
   void setQuota(SetQuota set) throws StalePlanException {
     Inode.Builder directory = inodes.existingDirectory(set.getDirectory());
+    if (set.hasOwner()) {
+      OwnerQuotaRows.setLimit(rows, fileSystem, set);
+      return;
+    }
     InodeExtras.Builder extras = directory.getExtrasBuilder().clearQuota();
     if (set.hasQuota()) {
       extras.setQuota(set.getQuota());
@@ -88,7 +92,12 @@ record QuotaEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater inodes)
 
   void recount(Recount recount) {
     byte[] key = RowKeys.recount(fileSystem, recount.getDirectory());
-    if (recount.getNumber() == 0) {
+    if (recount.getOwners().getRestart()) {
+      OwnerQuotaRows.restart(rows, fileSystem);
+    } else if (recount.hasOwners()) {
+      int partition = new InodeId(recount.getDirectory()).partition();
+      OwnerQuotaRows.countNext(rows, fileSystem, partition, recount.getOwners().getInodesMax());
+    } else if (recount.getNumber() == 0) {
       recount(recount.getDirectory());
     } else if (recount.equals(rows.get(key, Recount.parser()))) {
       rows.delete(key);

@@ -10,6 +10,7 @@ import io.curvefs.proto.QuotaUse;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.SnapshotInfo;
 import java.util.List;
+import java.util.Objects;
 
 /**
  * A group's share of quota usage. Invariant: the rows of a quota in all groups add up to the linked
@@ -31,22 +32,37 @@ public final class QuotaRows {
     SnapshotInfo snapshot = inode.getExtras().getSnapshot().getInfo();
     long snapshotBytes = snapshot.getCharged() ? snapshot.getBytes() : 0;
     for (long directory : inode.getExtras().getTreesList()) {
-      byte[] key = RowKeys.quotaUse(fileSystem, directory);
-      QuotaUse before = rows.get(key, QuotaUse.parser());
-      QuotaUse.Builder use =
-          before == null ? QuotaUse.newBuilder().setDirectory(directory) : before.toBuilder();
-      use.setInodes(use.getInodes() + sign)
-          .setSnapshotBytes(use.getSnapshotBytes() + sign * snapshotBytes)
-          .setBytes(use.getBytes() + sign * InodeRowUpdater.bytesOf(inode));
-      if (use.getInodes() == 0 && use.getBytes() == 0 && use.getSnapshotBytes() == 0) {
-        rows.delete(key);
-      } else {
-        rows.put(key, use);
-      }
+      QuotaUse charge =
+          QuotaUse.newBuilder()
+              .setDirectory(directory)
+              .setInodes(1)
+              .setSnapshotBytes(snapshotBytes)
+              .setBytes(InodeRowUpdater.bytesOf(inode))
+              .build();
+      add(rows, RowKeys.quotaUse(fileSystem, directory), charge, sign);
+    }
+  }
+
+  /** Adds a charge to a usage row or subtracts it. A row without usage is deleted. */
+  static void add(WriteSet rows, byte[] key, QuotaUse charge, int sign) {
+    QuotaUse before =
+        Objects.requireNonNullElse(rows.get(key, QuotaUse.parser()), QuotaUse.getDefaultInstance());
+    QuotaUse.Builder use =
+        charge.toBuilder()
+            .setInodes(before.getInodes() + sign * charge.getInodes())
+            .setSnapshotBytes(before.getSnapshotBytes() + sign * charge.getSnapshotBytes())
+            .setBytes(before.getBytes() + sign * charge.getBytes());
+    if (use.getInodes() == 0 && use.getBytes() == 0 && use.getSnapshotBytes() == 0) {
+      rows.delete(key);
+    } else {
+      rows.put(key, use);
     }
   }
 
   public static ReadReply read(RowView rows, int fileSystem, GetQuotas get) {
+    if (get.getOwnersCount() > 0 || get.hasOwnersAfter()) {
+      return OwnerQuotaRows.read(rows, fileSystem, get);
+    }
     ReadReply.Builder reply = ReadReply.newBuilder();
     List<Long> directories = get.getDirectoriesList();
     if (directories.isEmpty()) {

@@ -35,6 +35,7 @@ public final class RowKeys {
   static final byte SEAL = 0x56;
   static final byte ANCESTORS = 0x57;
   static final byte FOREIGN_ROWS = 0x58;
+  static final byte OWNER_QUOTA = 0x5B;
   static final byte GARBAGE = 0x60;
   private static final byte BITMAP = 0x61;
   private static final byte HELD_BLOCK_GROUP = 0x62;
@@ -205,6 +206,7 @@ public final class RowKeys {
         table(FILE_LOCKS, fileSystem),
         table(SMALL_WRITES_FENCE, fileSystem),
         table(QUOTA_USE, fileSystem),
+        table(OWNER_QUOTA, fileSystem),
         table(RECOUNT, fileSystem),
         table(INLINE_BLOCK, fileSystem),
         table(UPLOAD_QUEUE, fileSystem),

@@ -90,6 +90,11 @@ public class LocalPlanningContext implements MutationPlanningContext {
   }
 
   @Override
+  public final boolean hasOwnerQuotas() {
+    return group.formatVersion() > FormatVersion.PREVIOUS;
+  }
+
+  @Override
   public final boolean isLocal(int partition) throws ErrorCodeException {
     return placement.groupOf(fileSystem, partition).equals(group.id());
   }

@@ -89,6 +89,15 @@ class SalvageRepairTest {
         group.apply(LogEntry.newBuilder().setCreatePartition(create));
       }
     }
+    for (long partition = 0; partition < 2; partition++) {
+      Effect.Builder count = Effect.newBuilder();
+      count
+          .getRecountBuilder()
+          .setDirectory((partition << InodeId.PARTITION_SHIFT) + 1)
+          .getOwnersBuilder()
+          .setInodesMax(10);
+      group.apply(BUCKET, count); // from now on, inodes count for their owners
+    }
     fillBucket();
     fillVolume();
     sound = rows.scan(new byte[0], RowKeys.appliedIndex(), Integer.MAX_VALUE - 1);

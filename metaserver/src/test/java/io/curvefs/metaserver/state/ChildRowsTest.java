@@ -6,10 +6,12 @@ import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.store.DerivedRows;
 import io.curvefs.metaserver.store.HoldKeys;
 import io.curvefs.metaserver.store.KeyRange;
+import io.curvefs.metaserver.store.OwnerQuotaKeys;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.SplitKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.metaserver.testing.MemoryRows;
+import io.curvefs.posix.QuotaOwners;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.GroupSplit;
 import io.curvefs.proto.LogEntry;
@@ -169,6 +171,8 @@ class ChildRowsTest {
       put(
           HoldKeys.retainedSlice(fileSystem, 1, 9),
           HoldKeys.retainedBytes(fileSystem, 1),
+          OwnerQuotaKeys.use(fileSystem, QuotaOwners.user(5)),
+          OwnerQuotaKeys.limit(fileSystem, QuotaOwners.user(5)),
           RowKeys.quotaUse(fileSystem, inode(8, 1)));
     }
     assertThat(seal()).isEqualTo(Outcome.Kind.APPLIED);
@@ -177,6 +181,10 @@ class ChildRowsTest {
       int heir = fileSystem == 1 ? FIRST : SECOND;
       assertThat(ownersOf(HoldKeys.retainedSlice(fileSystem, 1, 9))).containsExactly(heir);
       assertThat(ownersOf(HoldKeys.retainedBytes(fileSystem, 1))).containsExactly(heir);
+      assertThat(ownersOf(OwnerQuotaKeys.use(fileSystem, QuotaOwners.user(5))))
+          .containsExactly(heir);
+      assertThat(ownersOf(OwnerQuotaKeys.limit(fileSystem, QuotaOwners.user(5))))
+          .containsExactly(heir);
       assertThat(ownersOf(RowKeys.quotaUse(fileSystem, inode(8, 1)))).containsExactly(heir);
     }
   }
@@ -187,6 +195,7 @@ class ChildRowsTest {
     List<byte[]> covered = new ArrayList<>(dividedRowsOf(1));
     covered.addAll(indexRowsOf(1));
     covered.addAll(copiedRows());
+    covered.add(OwnerQuotaKeys.all(1));
     covered.addAll(List.of(HoldKeys.retainedSlices(1), HoldKeys.retainedBytes(1)));
     List<byte[]> ofVolumes =
         List.of(

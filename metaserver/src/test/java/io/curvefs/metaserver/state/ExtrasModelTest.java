@@ -33,6 +33,7 @@ import io.curvefs.proto.QuotaUse;
 import io.curvefs.proto.Recount;
 import io.curvefs.proto.Rename;
 import io.curvefs.proto.Restore;
+import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetLock;
 import io.curvefs.proto.SetQuota;
 import io.curvefs.proto.SetSecurityAttributes;
@@ -124,7 +125,7 @@ class ExtrasModelTest {
     machine.hasTrash = random.nextBoolean();
     machine.mayBeOpen = random.nextInt(4) == 0;
     List<Node> files = nodes(node -> node.file != null);
-    switch (files.isEmpty() ? 0 : random.nextInt(22)) {
+    switch (files.isEmpty() ? 0 : random.nextInt(25)) {
       case 0, 1, 2 -> create();
       case 3 -> remove(pick(names));
       case 4, 5 -> rename(pick(names));
@@ -136,8 +137,32 @@ class ExtrasModelTest {
       case 16 -> pick(files).file.takeFrom(pick(files).file);
       case 17 -> setSecurityAttributes(pick(nodes(node -> true)));
       case 18, 19, 20 -> lock(files.get(random.nextInt(Math.min(2, files.size()))));
+      case 21 -> changeOwner(pick(nodes(node -> true)));
+      case 22, 23 -> countOwners();
       default -> changeSessions();
     }
+  }
+
+  private void changeOwner(Node node) throws ErrorCodeException {
+    SetAttributes.Builder set =
+        SetAttributes.newBuilder()
+            .setInode(node.id)
+            .setUid(random.nextInt(3))
+            .setGid(random.nextInt(3));
+    apply(machine.plan(MutateRequest.newBuilder().setSetAttributes(set)));
+  }
+
+  /** Steps are small, so that most changes happen while only some inodes are counted. */
+  private void countOwners() {
+    Mutation.Builder step = Mutation.newBuilder().setFileSystem(FILE_SYSTEM);
+    Recount.Builder recount =
+        step.addEffectsBuilder().getRecountBuilder().setDirectory(pick(nodes(node -> true)).id);
+    if (random.nextInt(12) == 0) {
+      recount.getOwnersBuilder().setRestart(true);
+    } else {
+      recount.getOwnersBuilder().setInodesMax(1 + random.nextInt(3));
+    }
+    apply(LogEntry.newBuilder().setMutation(step));
   }
 
   private <T> T pick(List<T> list) {

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.store;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.posix.QuotaOwners;
 import io.curvefs.proto.TransactionId;
 import java.nio.charset.StandardCharsets;
 import java.util.HexFormat;
@@ -34,6 +35,12 @@ class RowKeysTest {
     assertThat(hex(RowKeys.partition(1, 2))).isEqualTo("500000000100000002");
     assertThat(hex(RowKeys.renameLock(1))).isEqualTo("5100000001");
     assertThat(hex(RowKeys.quotaUse(1, 2))).isEqualTo("52000000010000000000000002");
+    assertThat(hex(OwnerQuotaKeys.limit(1, QuotaOwners.DEFAULT_USER)))
+        .isEqualTo("5b00000001000100000000");
+    assertThat(hex(OwnerQuotaKeys.limit(1, QuotaOwners.user(-2))))
+        .isEqualTo("5b000000010002fffffffe");
+    assertThat(hex(OwnerQuotaKeys.use(1, QuotaOwners.group(7))))
+        .isEqualTo("5b00000001010300000007");
     assertThat(hex(RowKeys.recount(1, 2))).isEqualTo("53000000010000000000000002");
     assertThat(hex(RowKeys.garbage(1, 2, 3)))
         .isEqualTo("600000000100000000000000020000000000000003");

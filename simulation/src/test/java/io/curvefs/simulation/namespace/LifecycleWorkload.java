@@ -11,12 +11,14 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
+import io.curvefs.posix.QuotaOwners;
 import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.Deleter;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.Quota;
+import io.curvefs.proto.QuotaOwner;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.slice.FormatVersion;
@@ -34,6 +36,7 @@ import java.util.concurrent.atomic.AtomicReference;
  * operation that is applied twice fails, and one that is lost shows in the next.
  */
 public final class LifecycleWorkload extends NamespaceWorkload {
+  private static final int OWNERS = 4;
   private static final List<FileType> TYPES =
       List.of(FileType.REGULAR, FileType.REGULAR, FileType.DIRECTORY, FileType.SYMLINK);
 
@@ -72,7 +75,7 @@ public final class LifecycleWorkload extends NamespaceWorkload {
 
   @Override
   void step(Kernel kernel) {
-    switch (present.size() < 3 ? 0 : choose(14)) {
+    switch (present.size() < 3 ? 0 : choose(16)) {
       case 0, 1, 2 -> create(kernel);
       case 3 -> createBatch(kernel);
       case 4 -> link(kernel, take(present));
@@ -81,6 +84,8 @@ public final class LifecycleWorkload extends NamespaceWorkload {
       case 8, 9 -> restore(kernel);
       case 10, 11 -> keepOpen(kernel, take(present));
       case 12 -> emptyTrash(kernel);
+      case 13 -> changeOwner(kernel, take(present));
+      case 14 -> limitOwner(kernel);
       default -> lookUp(kernel, removed.isEmpty() || simulation.chance(0.5) ? present : removed);
     }
   }
@@ -100,7 +105,12 @@ public final class LifecycleWorkload extends NamespaceWorkload {
     List<Entry> entries = List.of(newEntry(parent), newEntry(parent), newEntry(parent));
     CreateBatch.Builder batch = CreateBatch.newBuilder().setParent(parent.value());
     for (Entry entry : entries) {
-      Inode.Builder file = Inode.newBuilder().setType(FileType.REGULAR).setLength(choose(1000));
+      Inode.Builder file =
+          Inode.newBuilder()
+              .setType(FileType.REGULAR)
+              .setLength(choose(1000))
+              .setUid(choose(OWNERS))
+              .setGid(choose(OWNERS));
       batch.addEntriesBuilder().setName(entry.bytes()).setInode(file);
     }
     attempt(
@@ -112,6 +122,24 @@ public final class LifecycleWorkload extends NamespaceWorkload {
             present.add(new Item(entry, FileType.REGULAR, new InodeId(id++)));
           }
         });
+  }
+
+  private void changeOwner(Kernel kernel, Item item) {
+    SetAttributes.Builder set =
+        SetAttributes.newBuilder()
+            .setInode(item.id.value())
+            .setUid(choose(OWNERS))
+            .setGid(choose(OWNERS));
+    attempt("chown", item, () -> kernel.namespace().setAttributes(set));
+    present.add(item);
+  }
+
+  /** The first of these starts the counting by owner, among the other operations. */
+  private void limitOwner(Kernel kernel) {
+    QuotaOwner owner = QuotaOwners.user(1 + choose(OWNERS));
+    Quota quota = simulation.chance(0.7) ? Quota.newBuilder().setInodesMax(1000).build() : null;
+    Operation set = () -> new QuotaClient(kernel.meta()).setForOwner(owner, quota);
+    attempt("limit owner", owner.getId(), set, ErrorCode.WRONG_STATE);
   }
 
   private void link(Kernel kernel, Item item) {
@@ -243,5 +271,9 @@ public final class LifecycleWorkload extends NamespaceWorkload {
     present.forEach(item -> assertThat(found).containsEntry(item.entry, item.id));
     removed.forEach(item -> assertThat(found).doesNotContainKey(item.entry));
     Subtree.checkQuota(scenario, root);
+    QuotaClient quotas = new QuotaClient(observer.meta());
+    scenario.await(
+        "all inodes count for their owners",
+        () -> !quotas.countAllOwners(Scenario.LIVENESS_BOUND).isCounting());
   }
 }

@@ -130,7 +130,7 @@ public final class BackupFileCheck {
     try (ProgressLine progress = new ProgressLine()) {
       dump =
           CheckedDump.ofRows(
-              DumpHeader.of(fileSystem, backup.getClusterUuid(), backup.getTime(), 0),
+              DumpHeader.of(fileSystem, backup.getClusterUuid(), backup.getTime(), 0, List.of()),
               rows.resolveTransactions(fileSystem.getId()),
               inodes -> progress.showTask("checking the inodes of " + name, inodes, 0));
     }

@@ -56,7 +56,12 @@ public record DownloadedBackup(FileSystem settings, DumpSnapshotRowStore rows, C
     FileSystem settings = manifest.getFileSystem();
     BackupHeader taken = manifest.getHeader();
     DumpHeader header =
-        DumpHeader.of(settings, taken.getClusterUuid(), taken.getTime(), rows.nextSession());
+        DumpHeader.of(
+            settings,
+            taken.getClusterUuid(),
+            taken.getTime(),
+            rows.nextSession(),
+            rows.ownerQuotas());
     try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("check", rows.inodes())) {
       CheckedDump dump =
           CheckedDump.ofRows(

@@ -4,6 +4,7 @@ import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.QuotaUse;
 import io.curvefs.proto.Timestamp;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -21,6 +22,7 @@ import org.jspecify.annotations.Nullable;
  * @param writebackRetentionSeconds null for the default
  * @param readsTrackedSince see {@code FileSystem.reads_tracked_since}; null if reads did not update
  *     access times. A parsed header has 0, because a dump has the access times that programs see
+ * @param ownerQuotas the limits of users and groups, without usage
  */
 public record DumpHeader(
     String name,
@@ -35,16 +37,22 @@ public record DumpHeader(
     @Nullable String release,
     List<DumpedSource> sources,
     @Nullable Integer writebackRetentionSeconds,
-    @Nullable Long readsTrackedSince) {
+    @Nullable Long readsTrackedSince,
+    List<QuotaUse> ownerQuotas) {
   /** The version that dumps are written in. All earlier ones can be loaded. */
   static final int VERSION_MAX = 6;
 
   public DumpHeader {
     sources = List.copyOf(sources);
+    ownerQuotas = List.copyOf(ownerQuotas);
   }
 
   public static DumpHeader of(
-      FileSystem fileSystem, String cluster, Timestamp time, int nextSession) {
+      FileSystem fileSystem,
+      String cluster,
+      Timestamp time,
+      int nextSession,
+      List<QuotaUse> ownerQuotas) {
     UnownedBucketMarker parked = UnownedBucketMarker.of(fileSystem);
     ObjectStoreConfig store = fileSystem.getObjectStore();
     return new DumpHeader(
@@ -71,7 +79,8 @@ public record DumpHeader(
         fileSystem.hasWritebackRetentionSeconds()
             ? Integer.valueOf(fileSystem.getWritebackRetentionSeconds())
             : null,
-        fileSystem.hasReadsTrackedSince() ? Long.valueOf(fileSystem.getReadsTrackedSince()) : null);
+        fileSystem.hasReadsTrackedSince() ? Long.valueOf(fileSystem.getReadsTrackedSince()) : null,
+        ownerQuotas);
   }
 
   /** Returns the sources whose keys must be given again after a load into this bucket. */

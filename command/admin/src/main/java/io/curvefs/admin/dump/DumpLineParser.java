@@ -5,6 +5,7 @@ import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectVersion;
 import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.posix.BirthTimes;
+import io.curvefs.posix.QuotaOwners;
 import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.Deleter;
 import io.curvefs.proto.Extent;
@@ -14,6 +15,8 @@ import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.PendingWrite;
+import io.curvefs.proto.QuotaOwner;
+import io.curvefs.proto.QuotaUse;
 import io.curvefs.proto.SnapshotMark;
 import io.curvefs.proto.SourceLocation;
 import io.curvefs.proto.SourceUsers;
@@ -85,7 +88,33 @@ final class DumpLineParser {
         json.has("writeback_retention_seconds")
             ? Integer.valueOf((int) number("writeback_retention_seconds", Integer.MAX_VALUE))
             : null,
-        json.has("tracks_reads") && flag("tracks_reads") ? Long.valueOf(0) : null);
+        json.has("tracks_reads") && flag("tracks_reads") ? Long.valueOf(0) : null,
+        json.path("owner_quotas")
+            .valueStream()
+            .map(each -> new DumpLineParser(each).ownerQuota())
+            .toList());
+  }
+
+  private QuotaUse ownerQuota() {
+    QuotaUse.Builder limit = QuotaUse.newBuilder();
+    limit
+        .getOwnerBuilder()
+        .setId((int) number("id", UNSIGNED_MAX))
+        .setKind(
+            switch (text("kind")) {
+              case "default_user" -> QuotaOwner.Kind.DEFAULT_USER;
+              case "user" -> QuotaOwner.Kind.USER;
+              case "group" -> QuotaOwner.Kind.GROUP;
+              default -> throw invalidValue("kind");
+            });
+    if (!QuotaOwners.canBeLimited(limit.getOwner())) {
+      throw invalidValue("id");
+    }
+    limit
+        .getQuotaBuilder()
+        .setBytesMax(number("bytes", Long.MAX_VALUE))
+        .setInodesMax(number("inodes", Long.MAX_VALUE));
+    return limit.build();
   }
 
   private DumpHeader.DumpedBucket bucket() {

@@ -9,6 +9,7 @@ import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.CommandTimeouts;
 import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.process.ShutdownCloser;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.metaserver.store.UnownedBucketMarker;
@@ -21,6 +22,7 @@ import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.GetUsage;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.QuotaUse;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.SetTrashRequest;
@@ -194,6 +196,9 @@ public record DumpLoader(SessionOpener sessions, AdminClient client, String name
                 .setSetWritebackRetention(
                     SetTrashRequest.newBuilder().setFileSystem(name).setSeconds(retention)),
             CommandTimeouts.LONG);
+      }
+      for (QuotaUse limit : dump.header().ownerQuotas()) {
+        new QuotaClient(meta).setForOwner(limit.getOwner(), limit.getQuota());
       }
       for (DumpedSource source : dump.header().sources()) {
         SourceRegistryClient.restore(client, name, source.toSource());

@@ -22,7 +22,8 @@ public final class DumpReader {
   private static final int BUFFER_BYTES = 1 << 16;
 
   /** An extended attribute takes at most 400 KB; the rest is for its path. */
-  private static final int LINE_BYTES_MAX = 8 << 20;
+  /** Enough for a first line with 500,000 quotas of users and groups. */
+  private static final int LINE_BYTES_MAX = 48 << 20;
 
   private static final byte[] BACKUP = "CURVEFSB".getBytes(StandardCharsets.US_ASCII);
 

@@ -5,6 +5,7 @@ import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.metaserver.state.DataGroupStateMachine;
 import io.curvefs.metaserver.state.InlineBlockRows;
 import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.store.OwnerQuotaKeys;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowStoreFailedException;
@@ -18,6 +19,7 @@ import io.curvefs.proto.FinishTransaction;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Partition;
 import io.curvefs.proto.PreparedTransaction;
+import io.curvefs.proto.QuotaUse;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -123,6 +125,13 @@ public final class DumpSnapshotRowStore implements AutoCloseable {
   /** Returns the file system's record, or null if it had been deleted. */
   public @Nullable FileSystem fileSystem() {
     return store.get(RowKeys.fileSystem(id), FileSystem.parser());
+  }
+
+  /** Returns the limits of users and groups. */
+  public List<QuotaUse> ownerQuotas() {
+    List<QuotaUse> quotas = new ArrayList<>();
+    store.forEachRow(OwnerQuotaKeys.limits(id), row -> quotas.add(row.parse(QuotaUse.parser())));
+    return quotas;
   }
 
   InlineBlockRows inlineBlocks() {

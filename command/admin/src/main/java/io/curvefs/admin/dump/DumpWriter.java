@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.posix.Acl;
 import io.curvefs.posix.BirthTimes;
+import io.curvefs.posix.QuotaOwners;
 import io.curvefs.proto.Deleter;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
@@ -12,6 +13,7 @@ import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.PendingWrite;
+import io.curvefs.proto.QuotaUse;
 import io.curvefs.proto.SnapshotInfo;
 import io.curvefs.proto.SnapshotMark;
 import io.curvefs.proto.SourceLocation;
@@ -75,7 +77,18 @@ public final class DumpWriter {
     if (!header.sources().isEmpty()) {
       line.raw("sources", array(header.sources(), DumpWriter::source));
     }
+    if (!header.ownerQuotas().isEmpty()) {
+      line.raw("owner_quotas", array(header.ownerQuotas(), DumpWriter::ownerQuota));
+    }
     counter.add(write(line));
+  }
+
+  private static JsonLineBuilder ownerQuota(QuotaUse limit) {
+    return new JsonLineBuilder()
+        .text("kind", QuotaOwners.kindName(limit.getOwner()))
+        .raw("id", Integer.toUnsignedLong(limit.getOwner().getId()))
+        .raw("bytes", limit.getQuota().getBytesMax())
+        .raw("inodes", limit.getQuota().getInodesMax());
   }
 
   private static void addBucket(JsonLineBuilder line, DumpHeader.DumpedBucket bucket) {

@@ -54,6 +54,11 @@ public record SettingsWait(AdminClient client, Consumer<String> warn) {
     return require(await(fileSystem, true)) && servers;
   }
 
+  /** Waits for a setting that only the mounts of a file system use. */
+  public void forMounts(String fileSystem) throws IOException {
+    require(await(fileSystem, true));
+  }
+
   /**
    * Waits until tokens are refused. The metaservers enforce that, so a mount that does not confirm,
    * as one with such a token cannot, is only named.
@@ -63,6 +68,7 @@ public record SettingsWait(AdminClient client, Consumer<String> warn) {
     await("", true);
   }
 
+  @CanIgnoreReturnValue
   private boolean require(boolean isConfirmed) {
     if (!isConfirmed) {
       client.reportUnconfirmedChange();

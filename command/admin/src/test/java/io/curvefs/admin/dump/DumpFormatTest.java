@@ -82,7 +82,8 @@ class DumpFormatTest {
           "00112233aabbccdd",
           List.of(),
           null,
-          null);
+          null,
+          List.of());
 
   private static final ByteString ACL =
       ByteString.fromHex(
@@ -193,7 +194,8 @@ class DumpFormatTest {
             null,
             List.of(),
             null,
-            null);
+            null,
+            List.of());
 
     byte[] dump = write(header, List.of(ROOT));
 
@@ -230,7 +232,8 @@ class DumpFormatTest {
             null,
             sources,
             null,
-            null);
+            null,
+            List.of());
 
     byte[] dump = write(header, List.of(ROOT));
 
@@ -264,7 +267,8 @@ class DumpFormatTest {
             null,
             List.of(DumpedSource.of(source.build())),
             null,
-            null);
+            null,
+            List.of());
 
     assertThat(reader(write(header, List.of(ROOT))).header().sources())
         .map(DumpedSource::toSource)
@@ -293,7 +297,8 @@ class DumpFormatTest {
             null,
             List.of(source),
             null,
-            null);
+            null,
+            List.of());
     Inode.Builder file = inode(FileType.REGULAR).setLength(70 << 20);
     file.getExtrasBuilder().getImportedBuilder().setKeyHash(-2).setVersionHash(3).setModified(true);
     Extent.Builder imported = piece(1, 0, SLICE + 1).extent().toBuilder();

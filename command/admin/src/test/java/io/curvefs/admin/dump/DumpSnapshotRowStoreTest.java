@@ -203,7 +203,8 @@ class DumpSnapshotRowStoreTest {
               null,
               List.of(),
               null,
-              null);
+              null,
+              List.of());
       DumpWriter writer = new DumpWriter(bytes, header);
       new TreeDumper(header, cut.resolveTransactions(), writer::add).write();
       writer.end();

@@ -1,14 +1,13 @@
 package io.curvefs.client.quota;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.usage.FileSystemUsage;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.posix.UsageAccounting;
 import io.curvefs.proto.CreateBatch;
+import io.curvefs.proto.CreateOrBuilder;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.NewEntry;
 import java.util.List;
@@ -44,16 +43,12 @@ public final class BatchQuotaEnforcer {
   public @Nullable InodeId create(BatchClient batches, CreateBatch batch)
       throws ErrorCodeException {
     InodeId parent = new InodeId(batch.getParent());
-    if (!quotas.covers(parent)) {
+    List<Inode> inodes = batch.getEntriesList().stream().map(NewEntry::getInode).toList();
+    if (!quotas.covers(parent, inodes)) {
       return batches.create(batch);
     }
-    long bytes = 0;
-    for (NewEntry entry : batch.getEntriesList()) {
-      Inode inode = entry.getInode();
-      bytes += UsageAccounting.bytes(inode.getType(), inode.getLength(), inode.getExtras());
-    }
     synchronized (quotaLock) {
-      quotas.chargeCreate(parent, bytes, batch.getEntriesCount());
+      quotas.chargeAll(parent, inodes);
       return batches.create(batch);
     }
   }
@@ -65,10 +60,9 @@ public final class BatchQuotaEnforcer {
    */
   public void restore(InodeId parent, List<Inode> inodes) throws ErrorCodeException {
     List<InodeId> ids = inodes.stream().map(inode -> new InodeId(inode.getId())).toList();
-    if (quotas.covers(parent)) {
-      long bytes = inodes.stream().mapToLong(inode -> Attributes.of(inode).quotaBytes()).sum();
+    if (quotas.covers(parent, inodes)) {
       synchronized (quotaLock) {
-        quotas.chargeCreate(parent, bytes, inodes.size());
+        quotas.chargeAll(parent, inodes);
         namespace.mutator().restore(parent, ids);
       }
     } else {
@@ -90,7 +84,7 @@ public final class BatchQuotaEnforcer {
   }
 
   /** Charges an empty inode that the caller is about to create to the quotas. */
-  public void chargeInode(InodeId parent) throws ErrorCodeException {
-    quotas.chargeCreate(parent, 0, 1);
+  public void chargeInode(CreateOrBuilder create) throws ErrorCodeException {
+    quotas.chargeCreate(create);
   }
 }

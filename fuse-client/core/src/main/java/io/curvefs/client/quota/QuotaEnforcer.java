@@ -8,6 +8,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.FetchedAttributes;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.RpcFutures;
 import io.curvefs.client.meta.usage.FileSystemUsage;
@@ -15,34 +16,39 @@ import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.posix.QuotaOwners;
+import io.curvefs.posix.UsageAccounting;
+import io.curvefs.proto.CreateOrBuilder;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.Quota;
+import io.curvefs.proto.QuotaOwner;
 import io.curvefs.proto.QuotaUse;
-import io.curvefs.runtime.time.PoolSize;
-import io.netty.util.concurrent.DefaultThreadFactory;
+import io.curvefs.proto.SetAttributesOrBuilder;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
-import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Enforces directory quotas on this mount's writes and creates. Adds local growth to the usage
- * reported by the metaservers, and refreshes that usage in the background every second while it
- * grows. An operation waits for a refresh only in a tree that was idle, or before it is rejected.
- * Sends no requests outside trees with a quota. Thread-safe.
+ * Enforces the quotas of directories, users and groups on this mount's writes and creates. Adds
+ * local growth to the usage reported by the metaservers, and refreshes that usage in the background
+ * every second while it grows. An operation waits for a refresh only under a quota that was idle,
+ * after a change of settings, or before it is rejected. Sends no requests outside trees with a
+ * quota, unless the file system has quotas of owners. Thread-safe.
  */
 public final class QuotaEnforcer {
   private static final Logger log = LoggerFactory.getLogger(QuotaEnforcer.class);
@@ -52,10 +58,13 @@ public final class QuotaEnforcer {
   /** Older usage is not relied on. Exceeds the age that it reaches while a tree keeps growing. */
   private static final long IDLE_NANOS = TimeUnit.SECONDS.toNanos(5);
 
+  /** For an owner without a limit, whose new quota is announced as a change of settings. */
+  private static final long UNLIMITED_FRESH_NANOS = TimeUnit.SECONDS.toNanos(60);
+
+  private static final int SETGID = 02000;
+
   /** The most refreshes that one operation waits for. */
   private static final int WAITS_MAX = 4;
-
-  private static final int REFRESH_THREADS = 16;
 
   /**
    * Timeout of a usage query. Writes continue with the last known usage while a Raft group is
@@ -63,7 +72,7 @@ public final class QuotaEnforcer {
    */
   private static final Duration QUERY_TIMEOUT = Duration.ofSeconds(2);
 
-  private static final int TREES_MAX = 10_000;
+  private static final int QUOTAS_MAX = 10_000;
 
   private final NamespaceClient namespace;
   private final MetaClient meta;
@@ -71,8 +80,13 @@ public final class QuotaEnforcer {
   private final Executor refreshes;
   private final LongSupplier nanoClock;
 
-  private final Cache<Long, DirectoryQuota> trees =
-      Caffeine.newBuilder().maximumSize(TREES_MAX).build();
+  private final Cache<QuotaScope, QuotaState> states =
+      Caffeine.newBuilder().maximumSize(QUOTAS_MAX).build();
+
+  /**
+   * When the settings last changed, as {@link NamespaceClient#beginCall}. What is older is reread.
+   */
+  private volatile long settingsSequence;
 
   /**
    * Creates the enforcer.
@@ -83,7 +97,7 @@ public final class QuotaEnforcer {
       NamespaceClient namespace,
       MetaClient meta,
       Function<InodeId, @Nullable FileAttributeView> openFiles) {
-    this(namespace, meta, openFiles, refreshThreads(), System::nanoTime);
+    this(namespace, meta, openFiles, meta.quotaRefreshes(), meta.scheduler()::nanoTime);
   }
 
   public QuotaEnforcer(
@@ -97,54 +111,129 @@ public final class QuotaEnforcer {
     this.namespace = namespace;
     this.meta = meta;
     this.openFiles = openFiles;
+    meta.onSettings(
+        () -> {
+          settingsSequence = namespace.beginCall();
+          return CompletableFuture.completedFuture(null);
+        });
   }
 
-  /** Idle threads end, so the pool needs no shutdown. It has at most one task for each quota. */
-  private static Executor refreshThreads() {
-    ThreadPoolExecutor pool =
-        new ThreadPoolExecutor(
-            PoolSize.of(REFRESH_THREADS),
-            PoolSize.of(REFRESH_THREADS),
-            2,
-            TimeUnit.SECONDS,
-            new LinkedBlockingQueue<>(),
-            new DefaultThreadFactory("quota-refresh", true));
-    pool.allowCoreThreadTimeOut(true);
-    return pool;
+  /** Charges an inode that is about to be created. */
+  public void chargeCreate(CreateOrBuilder create) throws ErrorCodeException {
+    InodeId parent = new InodeId(create.getParent());
+    Attributes directory = find(parent);
+    if (directory == null) {
+      return;
+    }
+    if (!create.hasSnapshot()) {
+      int gid = (directory.mode() & SETGID) != 0 ? directory.gid() : create.getGid();
+      chargeOwners(ownersOf(create.getUid(), gid, InodeExtras.getDefaultInstance()), 0, 1, null);
+    }
+    charge(directory.extras().getTreesList(), 0, 1, null);
   }
 
-  /** Charges inodes and their bytes that are about to be created in a directory. */
+  /** Charges inodes and their bytes that are about to be created to the quotas of a directory. */
   public void chargeCreate(InodeId parent, long bytes, int inodes) throws ErrorCodeException {
     charge(treesOf(parent), bytes, inodes, null);
   }
 
-  /** Whether any quota covers the directory. */
-  boolean covers(InodeId directory) throws ErrorCodeException {
+  /** Charges inodes that are about to be created or restored in a directory. */
+  void chargeAll(InodeId parent, List<Inode> inodes) throws ErrorCodeException {
+    long total = 0;
+    Map<QuotaOwner, long[]> sums = new LinkedHashMap<>();
+    for (Inode inode : inodes) {
+      long bytes = UsageAccounting.bytes(inode.getType(), inode.getLength(), inode.getExtras());
+      total += bytes;
+      for (QuotaOwner owner : ownersOf(inode.getUid(), inode.getGid(), inode.getExtras())) {
+        long[] bytesAndInodes = sums.computeIfAbsent(owner, absent -> new long[2]);
+        bytesAndInodes[0] += bytes;
+        bytesAndInodes[1]++;
+      }
+    }
+    for (Map.Entry<QuotaOwner, long[]> sum : sums.entrySet()) {
+      stateOf(sum.getKey()).charge(sum.getValue()[0], (int) sum.getValue()[1], null);
+    }
+    chargeCreate(parent, total, inodes.size());
+  }
+
+  /** Whether any quota would cover the inodes in the directory. */
+  boolean covers(InodeId directory, List<Inode> inodes) throws ErrorCodeException {
+    for (Inode inode : inodes) {
+      for (QuotaOwner owner : ownersOf(inode.getUid(), inode.getGid(), inode.getExtras())) {
+        if (stateOf(owner).hasLimit()) {
+          return true;
+        }
+      }
+    }
     return !treesOf(directory).isEmpty();
   }
 
   /** Charges a file's growth, if any, before it is extended to {@code end}. */
   public void chargeGrowth(FileAttributeView file, long end) throws ErrorCodeException {
-    List<Long> counting = treesOf(file.inode());
-    if (!counting.isEmpty()) {
-      chargeGrowth(counting, file.withUncommitted(() -> namespace.lastKnown(file.inode())), end);
+    if (mayBeLimited(file.inode())) {
+      chargeGrowth(file.withUncommitted(() -> namespace.lastKnown(file.inode())), end);
     }
   }
 
   /** Like {@link #chargeGrowth(FileAttributeView, long)}, for a file without uncommitted data. */
   public void chargeGrowth(InodeId file, long end) throws ErrorCodeException {
-    List<Long> counting = treesOf(file);
-    if (!counting.isEmpty()) {
-      chargeGrowth(counting, namespace.lastKnown(file), end);
+    if (mayBeLimited(file)) {
+      chargeGrowth(namespace.lastKnown(file), end);
     }
   }
 
-  private void chargeGrowth(List<Long> directories, Attributes file, long end)
-      throws ErrorCodeException {
+  private boolean mayBeLimited(InodeId inode) throws ErrorCodeException {
+    Attributes file = find(inode);
+    return file != null
+        && (file.extras().getTreesCount() > 0 || meta.fileSystem().getOwnerQuotas());
+  }
+
+  private void chargeGrowth(Attributes file, long end) throws ErrorCodeException {
     long more = end - file.quotaBytes();
     if (more > 0) {
-      charge(directories, more, 0, file.id());
+      chargeOwners(ownersOf(file.uid(), file.gid(), file.extras()), more, 0, file.id());
+      charge(file.extras().getTreesList(), more, 0, file.id());
     }
+  }
+
+  /** Charges an inode to the user or group that a change is about to give it. */
+  public void chargeOwnerChange(SetAttributesOrBuilder set) throws ErrorCodeException {
+    if (!(set.hasUid() || set.hasGid()) || !meta.fileSystem().getOwnerQuotas()) {
+      return;
+    }
+    InodeId id = new InodeId(set.getInode());
+    Attributes inode = withUncommitted(namespace.attributes(id));
+    List<QuotaOwner> gaining =
+        new ArrayList<>(
+            ownersOf(
+                set.hasUid() ? set.getUid() : inode.uid(),
+                set.hasGid() ? set.getGid() : inode.gid(),
+                inode.extras()));
+    gaining.removeAll(ownersOf(inode.uid(), inode.gid(), inode.extras()));
+    chargeOwners(gaining, inode.quotaBytes(), 1, id);
+  }
+
+  private Attributes withUncommitted(Attributes committed) throws ErrorCodeException {
+    FileAttributeView file = openFiles.apply(committed.id());
+    return file == null ? committed : file.withUncommitted(() -> committed);
+  }
+
+  /** Returns those owners of an inode that may have a quota. */
+  private List<QuotaOwner> ownersOf(int uid, int gid, InodeExtras extras) {
+    return meta.fileSystem().getOwnerQuotas()
+        ? QuotaOwners.of(uid, gid, extras).stream().filter(QuotaOwners::canBeLimited).toList()
+        : List.of();
+  }
+
+  private void chargeOwners(List<QuotaOwner> owners, long bytes, int inodes, @Nullable InodeId file)
+      throws ErrorCodeException {
+    for (QuotaOwner owner : owners) {
+      stateOf(owner).charge(bytes, inodes, file);
+    }
+  }
+
+  private QuotaState stateOf(QuotaOwner owner) {
+    return states.get(new QuotaScope.Owner(owner), QuotaState::new);
   }
 
   /**
@@ -178,25 +267,30 @@ public final class QuotaEnforcer {
     return extrasOf(inode).getTreesList();
   }
 
-  /**
-   * The inode may be gone: the kernel or a process can hold it longer than this mount caches its
-   * attributes.
-   */
   private InodeExtras extrasOf(InodeId inode) throws ErrorCodeException {
+    Attributes found = find(inode);
+    return found == null ? InodeExtras.getDefaultInstance() : found.extras();
+  }
+
+  /**
+   * Returns null if the inode is gone: the kernel or a process can hold it longer than this mount
+   * caches its attributes.
+   */
+  private @Nullable Attributes find(InodeId inode) throws ErrorCodeException {
     try {
-      return namespace.lastKnown(inode).extras();
+      return namespace.lastKnownSince(inode, settingsSequence, QUERY_TIMEOUT);
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;
       }
-      return InodeExtras.getDefaultInstance(); // the operation itself will fail with ENOENT
+      return null; // the operation itself will fail with ENOENT
     }
   }
 
   private void charge(List<Long> directories, long bytes, int inodes, @Nullable InodeId file)
       throws ErrorCodeException {
     for (long directory : directories) {
-      trees.get(directory, DirectoryQuota::new).charge(bytes, inodes, file);
+      states.get(new QuotaScope.Directory(directory), QuotaState::new).charge(bytes, inodes, file);
     }
   }
 
@@ -234,8 +328,12 @@ public final class QuotaEnforcer {
   }
 
   /** The limit and usage of one quota. Its monitor is never held during a request or a wait. */
-  private final class DirectoryQuota {
-    private final long directory;
+  private final class QuotaState {
+    private final QuotaScope scope;
+
+    /** The {@link #settingsSequence} at the start of the last refresh that has ended. */
+    @GuardedBy("this")
+    private long settingsSeen = -1;
 
     @GuardedBy("this")
     private Quota quota = Quota.getDefaultInstance();
@@ -265,8 +363,20 @@ public final class QuotaEnforcer {
     /** Files whose growth may not be known to the metaservers yet, with a count of charges. */
     private final Map<InodeId, Long> grown = new ConcurrentHashMap<>();
 
-    DirectoryQuota(long directory) {
-      this.directory = directory;
+    QuotaState(QuotaScope scope) {
+      this.scope = scope;
+    }
+
+    boolean hasLimit() throws ErrorCodeException {
+      charge(0, 0, null); // fetches the limit if necessary
+      synchronized (this) {
+        return !isUnlimited();
+      }
+    }
+
+    @GuardedBy("this")
+    private boolean isUnlimited() {
+      return quota.getBytesMax() == 0 && quota.getInodesMax() == 0;
     }
 
     void charge(long bytes, int inodes, @Nullable InodeId file) throws ErrorCodeException {
@@ -275,9 +385,15 @@ public final class QuotaEnforcer {
         CompletableFuture<Boolean> awaited;
         synchronized (this) {
           long age = nanoClock.getAsLong() - refreshedAt;
-          boolean isUsable = age < IDLE_NANOS || hasRefreshFailed || waits > 0;
+          boolean needsNoUsage =
+              scope instanceof QuotaScope.Owner && isUnlimited() && !hasRefreshFailed;
+          boolean isUsable =
+              hasRefreshFailed
+                  || waits > 1
+                  || (settingsSeen == settingsSequence
+                      && (age < IDLE_NANOS || needsNoUsage || waits > 0));
           if (isUsable && fits(bytes, inodes, bytesUsed, inodesUsed)) {
-            if (age >= FRESH_NANOS) {
+            if (age >= (needsNoUsage ? UNLIMITED_FRESH_NANOS : FRESH_NANOS)) {
               startRefresh(false); // first, so that this charge is added to its result
             }
             add(bytes, inodes, file);
@@ -286,9 +402,8 @@ public final class QuotaEnforcer {
           boolean mayFit =
               !hasRefreshFailed
                   && fits(bytes, inodes, bytesUsed - recentBytes, inodesUsed - recentInodes);
-          if ((isConfirmed && !mayFit) || waits == WAITS_MAX) {
-            throw new ErrorCodeException(
-                directory == InodeId.ROOT.value() ? ErrorCode.ENOSPC : ErrorCode.EDQUOT);
+          if ((isUsable && isConfirmed && !mayFit) || waits == WAITS_MAX) {
+            throw new ErrorCodeException(scope.refusal());
           }
           isConfirmed = running == null || waits > 0;
           awaited = startRefresh(true);
@@ -333,6 +448,7 @@ public final class QuotaEnforcer {
     /** Returns whether all groups responded. */
     private boolean refresh(boolean mayReject) {
       QuotaUse use = null;
+      long settings = settingsSequence;
       try {
         // First, so that data committed meanwhile is not missed.
         Map<InodeId, Long> files = uncommitted();
@@ -340,24 +456,21 @@ public final class QuotaEnforcer {
           dropDeparted(files);
         }
         long uncommitted = files.values().stream().mapToLong(Long::longValue).sum();
-        QuotaUse committed =
-            new QuotaClient(meta)
-                .count(List.of(directory), QUERY_TIMEOUT)
-                .uses()
-                .getOrDefault(new InodeId(directory), QuotaUse.getDefaultInstance());
+        QuotaUse committed = scope.fetch(new QuotaClient(meta), QUERY_TIMEOUT);
         use = committed.toBuilder().setBytes(committed.getBytes() + uncommitted).build();
       } catch (ErrorCodeException e) {
         log.warn(
-            "cannot refresh the quota usage of directory {}; enforcing the quota with stale usage: {}",
-            directory,
+            "cannot refresh the quota usage of {}; enforcing the quota with stale usage: {}",
+            scope,
             e.getMessage());
       } finally {
-        endRefresh(use);
+        endRefresh(use, settings);
       }
       return use != null;
     }
 
-    private synchronized void endRefresh(@Nullable QuotaUse use) {
+    private synchronized void endRefresh(@Nullable QuotaUse use, long settings) {
+      settingsSeen = settings;
       if (use != null) {
         quota = use.getQuota();
         bytesUsed = use.getBytes() + recentBytes;
@@ -373,15 +486,23 @@ public final class QuotaEnforcer {
      * known attributes do not show that, and a journal can hold their data for long.
      */
     private void dropDeparted(Map<InodeId, Long> files) throws ErrorCodeException {
-      files
-          .keySet()
-          .retainAll(
-              meta.reads().inodes(files.keySet(), QUERY_TIMEOUT).stream()
-                  .map(fetched -> fetched.attributes())
-                  .filter(
-                      file -> file.nlink() > 0 && file.extras().getTreesList().contains(directory))
-                  .map(Attributes::id)
-                  .collect(Collectors.toSet()));
+      Set<InodeId> staying = new HashSet<>();
+      for (FetchedAttributes fetched : meta.reads().inodes(files.keySet(), QUERY_TIMEOUT)) {
+        Attributes file = fetched.attributes();
+        if (file.nlink() > 0 && (scope.covers(file) || isGaining(file))) {
+          staying.add(file.id());
+        }
+      }
+      files.keySet().retainAll(staying);
+    }
+
+    /** Whether the file's next commit will give it to this owner. */
+    private boolean isGaining(Attributes file) throws ErrorCodeException {
+      return scope instanceof QuotaScope.Owner && scope.covers(withUncommitted(file));
+    }
+
+    private long bytesOf(Attributes file) {
+      return scope.covers(file) ? file.quotaBytes() : 0;
     }
 
     /** Returns the uncommitted growth of each file that has any. */
@@ -394,7 +515,7 @@ public final class QuotaEnforcer {
         if (file == null || committed == null || committed.nlink() == 0) {
           grown.remove(inode, charged.getValue());
         } else {
-          long more = file.withUncommitted(() -> committed).quotaBytes() - committed.quotaBytes();
+          long more = bytesOf(file.withUncommitted(() -> committed)) - bytesOf(committed);
           if (more != 0) {
             bytes.put(inode, more);
           }

@@ -86,6 +86,9 @@ public final class AttributeOperations {
   public Attributes set(SetAttributes.Builder set) throws IOException {
     options.requireWritable();
     InodeId inode = new InodeId(set.getInode());
+    if (!namespace.isAlreadyApplied()) {
+      quotas.chargeOwnerChange(set);
+    }
     files.accessTimes.beforeSet(set);
     if (!set.hasLength()) {
       FileIo open = files.find(inode);

@@ -75,18 +75,20 @@ public final class EntryOperations {
       CallerIdentity caller, InodeId parent, ByteString name, FileType type, int mode)
       throws ErrorCodeException {
     options.requireWritable();
+    Create.Builder create =
+        Create.newBuilder()
+            .setParent(parent.value())
+            .setName(name)
+            .setType(type)
+            .setMode(mode & ~caller.umask())
+            .setMasked(mode & caller.umask())
+            .setUid(caller.uid())
+            .setGid(caller.gid());
     if (!namespace.isAlreadyApplied()) {
-      quotas.chargeCreate(parent, 0, 1);
+      quotas.chargeCreate(create);
     }
     privateDirectories.onAdding(parent);
-    return Create.newBuilder()
-        .setParent(parent.value())
-        .setName(name)
-        .setType(type)
-        .setMode(mode & ~caller.umask())
-        .setMasked(mode & caller.umask())
-        .setUid(caller.uid())
-        .setGid(caller.gid());
+    return create;
   }
 
   public void unlink(InodeId parent, ByteString name) throws ErrorCodeException {

@@ -32,9 +32,9 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Handles the requests that create and delete file systems and set their trash retention. Creation
- * and deletion begin on the thread of {@link CoordinatorJobRunner}, which resumes them after a
- * failure. Non-blocking. Thread-safe.
+ * Handles the requests that create and delete file systems and change some of their settings.
+ * Creation and deletion begin on the thread of {@link CoordinatorJobRunner}, which resumes them
+ * after a failure. Non-blocking. Thread-safe.
  */
 public final class FileSystemRequestHandler {
   /** Splits can spread a file system over this many leaders. An idle partition is only one row. */
@@ -263,6 +263,22 @@ public final class FileSystemRequestHandler {
           return coordinator.change(
               leaderTerm,
               CoordinatorChange.newBuilder().setSetWritebackRetention(set),
+              outcome -> coordinator.tables().noSuchFileSystem(name));
+        });
+  }
+
+  public CompletableFuture<CoordinateReply> enableOwnerQuotas(LeaderTerm leaderTerm, String name) {
+    return coordinator.read(
+        tables -> {
+          FileSystem fileSystem = tables.requireFileSystem(name);
+          if (tables.cluster().getFormatVersion() <= FormatVersion.PREVIOUS) {
+            throw new ErrorCodeException(
+                ErrorCode.WRONG_STATE,
+                "quotas of users and groups need format version 13: upgrade all metaservers, and see 'curvefs cluster format'");
+          }
+          return coordinator.change(
+              leaderTerm,
+              CoordinatorChange.newBuilder().setEnableOwnerQuotas(fileSystem.getId()),
               outcome -> coordinator.tables().noSuchFileSystem(name));
         });
   }

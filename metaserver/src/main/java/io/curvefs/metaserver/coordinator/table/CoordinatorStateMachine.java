@@ -104,6 +104,7 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
       case SET_TRASH -> setTrash(change.getSetTrash(), tables, rows);
       case SET_WRITEBACK_RETENTION ->
           setWritebackRetention(change.getSetWritebackRetention(), tables, rows);
+      case ENABLE_OWNER_QUOTAS -> enableOwnerQuotas(change.getEnableOwnerQuotas(), tables, rows);
       case RAISE_FORMAT_VERSION -> outcome(CoordinatorOutcome.Kind.DONE);
       case ADVANCE_WRITE_BACK -> advanceWriteBack(change.getAdvanceWriteBack(), tables, rows);
       case SET_SMALL_WRITES -> SmallWritesChanges.set(change.getSetSmallWrites(), tables, rows);
@@ -259,6 +260,19 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
       nextEpoch(tables, rows);
     }
     return done(fileSystem.getId());
+  }
+
+  private static CoordinatorOutcome enableOwnerQuotas(
+      int id, CoordinatorTables tables, WriteSet rows) {
+    FileSystem fileSystem = tables.fileSystem(id);
+    if (fileSystem == null) {
+      return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
+    }
+    if (!fileSystem.getOwnerQuotas()) {
+      put(rows, fileSystem.toBuilder().setOwnerQuotas(true));
+      nextEpoch(tables, rows); // running mounts must learn of it
+    }
+    return done(id);
   }
 
   private static CoordinatorOutcome setWritebackRetention(

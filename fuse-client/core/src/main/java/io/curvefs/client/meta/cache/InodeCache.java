@@ -140,6 +140,12 @@ public final class InodeCache {
     return known != null && (known.requestSequence >= since || expiry.isLeased(known));
   }
 
+  /** Whether the cached attributes are not leased, and arrived before a {@link #nextSequence}. */
+  public boolean mayPredate(InodeId inode, long sequenceNumber) {
+    CachedInode known = get(inode);
+    return known != null && known.cachedSequence < sequenceNumber && !expiry.isLeased(known);
+  }
+
   /** Returns a sequence number above those of all requests that have been sent. */
   public long nextSequence() {
     return sequence.next();

@@ -429,6 +429,17 @@ public final class NamespaceClient implements FileAttributeCache {
     return last != null ? last : attributes(inode);
   }
 
+  /**
+   * Like {@link #lastKnown}, but first tries to replace attributes that may be from before a {@link
+   * #beginCall}.
+   */
+  public Attributes lastKnownSince(InodeId inode, long callStart, Duration max)
+      throws ErrorCodeException {
+    return inodeCache.mayPredate(inode, callStart)
+        ? freshAttributesOrLast(inode, max)
+        : lastKnown(inode);
+  }
+
   /** Returns the last cached attributes regardless of age, or null if there are none. */
   public @Nullable Attributes lastCached(InodeId inode) {
     return inodeCache.lastAttributes(inode);

@@ -43,6 +43,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.RejectedExecutionException;
@@ -67,6 +68,7 @@ public final class MetaClient implements AutoCloseable {
       Math.max(1, Math.min(8, Runtime.getRuntime().availableProcessors() / 4));
 
   private static final int DELEGATION_THREADS = 16;
+  private static final int QUOTA_THREADS = 16;
 
   private final ClientCredentials credentials;
   private final RpcTransport rpc;
@@ -95,6 +97,7 @@ public final class MetaClient implements AutoCloseable {
   private final InheritedLocks inheritedLocks = new InheritedLocks();
   private final LockReclaimer reclaimer;
   private final ExecutorService delegationReturns;
+  private final ExecutorService quotaRefreshes;
   private final BlockReservationClient space;
   private final ViewConnection views;
   private final Duration operationTimeout;
@@ -102,8 +105,8 @@ public final class MetaClient implements AutoCloseable {
   private final Scheduler scheduler;
   private final RunningWork runningWork = new RunningWork();
   private final SettingsWatcher settings;
-  private volatile Supplier<CompletableFuture<?>> settingsListener =
-      () -> CompletableFuture.completedFuture(null);
+  private final List<Supplier<CompletableFuture<?>>> settingsListeners =
+      new CopyOnWriteArrayList<>();
   private volatile Runnable restoreListener = () -> {};
 
   /** Identifies the latest restore that {@link #restoreListener} need not be told about. */
@@ -123,6 +126,7 @@ public final class MetaClient implements AutoCloseable {
     this.leases = new MetadataReadLeaseTracker(scheduler::bootNanos);
     this.reclaimer = new LockReclaimer(scheduler);
     this.delegationReturns = scheduler.newElasticPool("lock-returns", DELEGATION_THREADS);
+    this.quotaRefreshes = scheduler.newElasticPool("quota-refresh", QUOTA_THREADS);
     this.credentials = ClientCredentials.of(options.tokensOrDefault(), fileSystem);
     this.rpc = network.connect(IO_THREADS, credentials);
     this.timer = scheduler.newScheduledPool("meta-timer", 1);
@@ -362,7 +366,12 @@ public final class MetaClient implements AutoCloseable {
                 leases.invalidateAll(); // the token is revoked, so no file may open from the cache
               }
             })
-        .thenCompose(refreshed -> settingsListener.get())
+        .thenCompose(
+            refreshed ->
+                CompletableFuture.allOf(
+                    settingsListeners.stream()
+                        .map(Supplier::get)
+                        .toArray(CompletableFuture<?>[]::new)))
         .thenCompose(applied -> runningWork.outdatedWorkEnded());
   }
 
@@ -371,9 +380,9 @@ public final class MetaClient implements AutoCloseable {
     return runningWork;
   }
 
-  /** Sets a step that applies changed settings before they are confirmed. It must not block. */
+  /** Adds a step that applies changed settings before they are confirmed. It must not block. */
   public void onSettings(Supplier<CompletableFuture<?>> listener) {
-    settingsListener = listener;
+    settingsListeners.add(listener);
   }
 
   /**
@@ -432,6 +441,11 @@ public final class MetaClient implements AutoCloseable {
   /** Returns the threads that return lock delegations. */
   public Executor delegationReturns() {
     return delegationReturns;
+  }
+
+  /** Returns the threads that fetch the usage of quotas, with at most one task for each quota. */
+  public Executor quotaRefreshes() {
+    return quotaRefreshes;
   }
 
   public LockReclaimer reclaimer() {
@@ -573,14 +587,18 @@ public final class MetaClient implements AutoCloseable {
 
   /** Asks the coordinator for the ids of this file system's sessions. */
   public Set<Integer> liveSessions() throws ErrorCodeException {
-    CoordinateRequest.Builder request =
-        CoordinateRequest.newBuilder().setCluster(ClusterIdTag.of(cluster()));
+    CoordinateRequest.Builder request = CoordinateRequest.newBuilder();
     request.getListClientsBuilder().setName(fileSystem().getName());
-    return RpcFutures.await(scheduler(), leaders.coordinate(request, Duration.ofMinutes(1)))
-        .getClientsList()
-        .stream()
+    return coordinate(request).getClientsList().stream()
         .map(client -> client.getSession().getId())
         .collect(Collectors.toSet());
+  }
+
+  /** Sends a request to the coordinator. */
+  @CanIgnoreReturnValue
+  public CoordinateReply coordinate(CoordinateRequest.Builder request) throws ErrorCodeException {
+    request.setCluster(ClusterIdTag.of(cluster()));
+    return RpcFutures.await(scheduler, leaders.coordinate(request, Duration.ofMinutes(1)));
   }
 
   public MetadataReader reads() {
@@ -679,6 +697,7 @@ public final class MetaClient implements AutoCloseable {
     mappedFiles.close();
     watches.close();
     delegationReturns.shutdownNow();
+    quotaRefreshes.shutdown(); // queued refreshes must run, because callers wait for them
     sessions.close();
     timer.shutdownNow();
     rpc.close();

@@ -76,7 +76,6 @@ final class StagedRollback {
 
   private void prepare(TreeJobContext job, TreeClone clone, DirectoryChanges directory)
       throws IOException {
-    mount.quotas().chargeInode(job.directory());
     // The restored files are then in their directory's Raft group, like any new file.
     Create.Builder create =
         Create.newBuilder()
@@ -87,6 +86,7 @@ final class StagedRollback {
             .setMode(TreeServices.PRIVATE_DIRECTORY_MODE)
             .setUid(job.caller().uid())
             .setGid(job.caller().gid());
+    mount.quotas().chargeInode(create);
     InodeId counterpart = namespace.mutator().create(create).id();
     counterparts.put(directory.id(), counterpart);
     CloneDirectory copy = new CloneDirectory(counterpart, directory.path(), false);

@@ -149,7 +149,6 @@ record SnapshotCloneMode(
   public InodeId makeDirectory(InodeId parent, ByteString name, Inode original)
       throws ErrorCodeException {
     limits.admitSubdirectory(original);
-    mount.quotas().chargeInode(parent);
     Create.Builder create =
         Create.newBuilder()
             .setParent(parent.value())
@@ -160,6 +159,7 @@ record SnapshotCloneMode(
             .setGid(job.caller().gid())
             .setBirthNanos(original.getBirthNanos())
             .setSnapshot(SnapshotLayout.markOf(original));
+    mount.quotas().chargeInode(create);
     return destination.mutator().create(create).id();
   }
 

@@ -111,7 +111,6 @@ public record TrashRestoreJob(
         old.getGid() == caller.groupIn(above)
             && old.getExtras().getAcl().isEmpty()
             && above.extras().getDefaultAcl().isEmpty();
-    mount.quotas().chargeInode(parent);
     Create.Builder create =
         Create.newBuilder()
             .setParent(parent.value())
@@ -120,6 +119,7 @@ public record TrashRestoreJob(
             .setMode(TreeServices.PRIVATE_DIRECTORY_MODE | (keepsMode ? old.getMode() & 01777 : 0))
             .setUid(caller.uid())
             .setGid(caller.groupIn(above));
+    mount.quotas().chargeInode(create);
     InodeId made = mount.namespace().mutator().create(create).id();
     mount.invalidateKernelEntry(parent, former.name());
     mount.invalidateKernelAttributes(parent);

@@ -124,7 +124,6 @@ record CallerTree(TreeServices mount, TreeJobContext job) {
     JobCaller caller = job.caller();
     require(above, JobCaller.WRITE | JobCaller.SEARCH);
     boolean keepsGroup = caller.mayChangeOwners() || caller.isInGroup(above.getGid());
-    mount.quotas().chargeInode(parent.id());
     Create.Builder create =
         Create.newBuilder()
             .setParent(above.getId())
@@ -135,6 +134,7 @@ record CallerTree(TreeServices mount, TreeJobContext job) {
                     | (above.getMode() & inheritedBits(above, keepsGroup)))
             .setUid(caller.mayChangeOwners() ? above.getUid() : caller.uid())
             .setGid(keepsGroup ? above.getGid() : caller.gid());
+    mount.quotas().chargeInode(create);
     InodeId made = mount.namespace().mutator().create(create).id();
     if (!above.getExtras().getAcl().isEmpty()) {
       Acl acl =
