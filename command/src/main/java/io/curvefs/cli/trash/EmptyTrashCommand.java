@@ -76,9 +76,6 @@ final class EmptyTrashCommand extends MetaServerRequestCommand
 
   @Override
   public Integer call() throws IOException {
-    if (first.isEmpty()) {
-      throw new IllegalArgumentException("the first argument is empty: give a path or a name");
-    }
     TrashSelection.Builder selection = TrashSelection.newBuilder();
     if (olderThan != null) {
       long age = 1000L * DurationFormat.seconds("--older-than", olderThan);

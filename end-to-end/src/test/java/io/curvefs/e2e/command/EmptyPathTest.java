@@ -26,6 +26,9 @@ class EmptyPathTest {
         "upgrade ''",
         "info '' --meta=127.0.0.1:1",
         "trash list fs '' --meta=127.0.0.1:1",
+        "trash empty '' --meta=127.0.0.1:1",
+        "trash empty fs '' --meta=127.0.0.1:1",
+        "trash retention '' 1h",
         "trash restore fs /a --to= --meta=127.0.0.1:1",
         "dump fs '' --meta=127.0.0.1:1",
         "metaserver --data-dir ''"

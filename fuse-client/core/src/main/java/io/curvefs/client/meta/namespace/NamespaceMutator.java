@@ -331,6 +331,7 @@ public final class NamespaceMutator implements BatchNamespace {
           ErrorCode.EINVAL,
           "RENAME_WHITEOUT needs format version 13: see 'curvefs cluster format-version'");
     }
+    MutateRequest.Builder replacing = removals.in(newParent);
     rename(
         parent,
         name,
@@ -338,7 +339,7 @@ public final class NamespaceMutator implements BatchNamespace {
         newName,
         rename ->
             mayReplace
-                ? mutation().setRename(rename.setWhiteout(whiteout))
+                ? replacing.setRename(rename.setWhiteout(whiteout))
                 : mutation().setRenameToNew(rename.setWhiteout(whiteout)));
   }
 
