@@ -140,7 +140,7 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
   }
 
   private boolean showsTrash() {
-    return isByUser();
+    return isByUser() && unread == null;
   }
 
   private void add(UsageRecord record) {
