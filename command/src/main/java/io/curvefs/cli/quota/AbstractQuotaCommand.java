@@ -5,8 +5,10 @@ import com.google.protobuf.ByteString;
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.CommandTimeouts;
 import io.curvefs.admin.support.InterruptibleRunner;
+import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
+import io.curvefs.cli.support.UserNames;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -23,10 +25,15 @@ import io.curvefs.posix.QuotaOwners;
 import io.curvefs.proto.QuotaOwner;
 import io.curvefs.proto.QuotaUse;
 import java.io.IOException;
+import java.util.Collection;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Option;
 
 /** A subcommand of {@code curvefs quota}. */
 public abstract class AbstractQuotaCommand extends FileSystemArgumentCommand {
@@ -132,6 +139,115 @@ public abstract class AbstractQuotaCommand extends FileSystemArgumentCommand {
             InterruptibleRunner.sleepUntil(
                 System.nanoTime() + QuotaCountWaiter.POLL_INTERVAL.toNanos());
           });
+    }
+  }
+
+  /** The options that select the quota of a user or group instead of a directory's. */
+  static final class QuotaOwnerOptions {
+    @Option(
+        names = {"--user", "--uid"},
+        paramLabel = "USER",
+        description = "Instead of PATH: all files that this user owns. A name or a number.")
+    private @Nullable String user;
+
+    @Option(
+        names = {"--group", "--gid"},
+        paramLabel = "GROUP",
+        description = "Instead of PATH: all files of this group. A name or a number.")
+    private @Nullable String group;
+
+    @Option(
+        names = "--default-user",
+        description =
+            "Instead of PATH: the quota of each user who has no quota of their own, except root.")
+    private boolean defaultUser;
+
+    /** Returns the selected owner, or null if the command is about a directory. */
+    @Nullable QuotaOwner select(@Nullable String path) {
+      if (Stream.of(path, user, group).filter(Objects::nonNull).count() + (defaultUser ? 1 : 0)
+          > 1) {
+        throw new IllegalArgumentException(
+            "give only one of PATH, --user, --group and --default-user: the quota of a user or group covers the whole file system");
+      }
+      if (user != null) {
+        return QuotaOwners.user(UserNames.uidOf(user));
+      }
+      if (group != null) {
+        return QuotaOwners.group(UserNames.gidOf(group));
+      }
+      return defaultUser ? QuotaOwners.DEFAULT_USER : null;
+    }
+
+    /** Returns the path of a command that has selected no owner and has no default path. */
+    static String requirePath(@Nullable String path) {
+      if (path == null) {
+        throw new IllegalArgumentException(
+            "no quota selected: give PATH, --user USER, --group GROUP or --default-user");
+      }
+      return path;
+    }
+  }
+
+  /** Shows the quotas of users and groups, with the names that this host knows for them. */
+  static final class OwnerQuotaReport {
+    private final Map<Long, String> users;
+    private final Map<Long, String> groups;
+
+    OwnerQuotaReport(Collection<QuotaOwner> owners) {
+      this.users = UserNames.of(ids(owners, QuotaOwner.Kind.USER));
+      this.groups = UserNames.ofGroups(ids(owners, QuotaOwner.Kind.GROUP));
+    }
+
+    private static List<Long> ids(Collection<QuotaOwner> owners, QuotaOwner.Kind kind) {
+      return owners.stream()
+          .filter(owner -> owner.getKind() == kind)
+          .map(OwnerQuotaReport::id)
+          .toList();
+    }
+
+    private static long id(QuotaOwner owner) {
+      return Integer.toUnsignedLong(owner.getId());
+    }
+
+    private String name(QuotaOwner owner) {
+      return (owner.getKind() == QuotaOwner.Kind.GROUP ? groups : users)
+          .getOrDefault(id(owner), Long.toString(id(owner)));
+    }
+
+    /** Returns a text such as "user ann". */
+    String label(QuotaOwner owner) {
+      return owner.equals(QuotaOwners.DEFAULT_USER)
+          ? "default user"
+          : QuotaOwners.kindName(owner) + " " + name(owner);
+    }
+
+    JsonObject toJson(QuotaOwner owner) {
+      boolean hasId = !owner.equals(QuotaOwners.DEFAULT_USER);
+      return new JsonObject()
+          .with("kind", QuotaOwners.kindName(owner))
+          .withIf(hasId, "id", id(owner))
+          .withIf(hasId, "name", name(owner));
+    }
+
+    JsonObject toJson(QuotaUse use, boolean isCounting) {
+      return QuotaCommand.withUsage(toJson(use.getOwner()), use, isCounting);
+    }
+
+    /** Also tells whether the limits are those of the default. */
+    JsonObject toJson(OwnerUsage usage, QuotaOwner owner) {
+      QuotaUse use = usage.of(owner);
+      return toJson(use, usage.isCounting())
+          .with("default", use.hasQuota() && !usage.hasOwnQuota(owner));
+    }
+
+    void print(OwnerUsage usage, Collection<QuotaOwner> owners) {
+      Map<String, QuotaUse> rows = new LinkedHashMap<>();
+      for (QuotaOwner owner : owners) {
+        QuotaUse use = usage.of(owner);
+        boolean hasDefault = use.hasQuota() && !usage.hasOwnQuota(owner);
+        rows.put(label(owner) + (hasDefault ? " (default)" : ""), use);
+      }
+      QuotaCommand.print("OWNER", rows, usage.isCounting());
     }
   }
 }

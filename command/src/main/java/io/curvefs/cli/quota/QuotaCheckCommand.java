@@ -61,6 +61,10 @@ final class QuotaCheckCommand extends AbstractQuotaCommand {
           new QuotaCounterVerifier(
               meta,
               () -> awaitUsage(meta, top),
+              () -> {
+                awaitOwners(meta);
+                return fetchOwners(meta);
+              },
               names -> progress.show("checked " + names + " entries"));
       findings = check.check(top, FileNameCodec.byteString(path));
       recountsOwners = repair && findings.hasWrongOwner();

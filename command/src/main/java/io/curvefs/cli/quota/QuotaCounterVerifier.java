@@ -25,12 +25,19 @@ import java.util.function.LongConsumer;
 public final class QuotaCounterVerifier {
   private final MetaClient meta;
   private final UsageSource sums;
+  private final OwnerUsageSource ownerSums;
   private final LongConsumer progress;
 
   /** Supplies the metaservers' counters once counting has finished. */
   @FunctionalInterface
   public interface UsageSource {
     Map<InodeId, QuotaUse> awaitUsage() throws IOException;
+  }
+
+  /** Like {@link UsageSource}, for users and groups. */
+  @FunctionalInterface
+  public interface OwnerUsageSource {
+    OwnerUsage awaitUsage() throws IOException;
   }
 
   /** Whether a quota's counters match the tree. */
@@ -67,9 +74,11 @@ public final class QuotaCounterVerifier {
   }
 
   /** {@code progress} receives the number of entries that a walk has seen. */
-  public QuotaCounterVerifier(MetaClient meta, UsageSource sums, LongConsumer progress) {
+  public QuotaCounterVerifier(
+      MetaClient meta, UsageSource sums, OwnerUsageSource ownerSums, LongConsumer progress) {
     this.meta = meta;
     this.sums = sums;
+    this.ownerSums = ownerSums;
     this.progress = progress;
   }
 
@@ -106,7 +115,7 @@ public final class QuotaCounterVerifier {
   private QuotaCheckResult walk(InodeId top, ByteString path) throws IOException {
     Map<InodeId, QuotaUse> before = sums.awaitUsage();
     boolean hasOwners = top.equals(InodeId.ROOT) && meta.fileSystem().getOwnerQuotas();
-    OwnerUsage ownersBefore = hasOwners ? awaitOwners() : null;
+    OwnerUsage ownersBefore = hasOwners ? ownerSums.awaitUsage() : null;
     QuotaUsageScan census =
         new QuotaUsageScan(new NamespaceClient(meta, MetaOptions.DEFAULTS), progress);
     census.walk(top, path);
@@ -136,14 +145,9 @@ public final class QuotaCounterVerifier {
         ownersBefore == null ? List.of() : compareOwners(ownersBefore, census.owners()));
   }
 
-  private OwnerUsage awaitOwners() throws IOException {
-    AbstractQuotaCommand.awaitOwners(meta);
-    return AbstractQuotaCommand.fetchOwners(meta);
-  }
-
   private List<OwnerComparison> compareOwners(OwnerUsage before, Map<QuotaOwner, QuotaUse> sums)
       throws IOException {
-    OwnerUsage after = awaitOwners();
+    OwnerUsage after = ownerSums.awaitUsage();
     Set<QuotaOwner> owners = new TreeSet<>(QuotaOwners.ORDER);
     owners.addAll(after.stored().keySet());
     owners.addAll(sums.keySet());
