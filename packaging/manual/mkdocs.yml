@@ -10,9 +10,11 @@ theme:
   features: [content.code.copy, navigation.footer, search.highlight]
 extra_css: [style.css]
 
-plugins: [search]
+plugins:
+  - search:
+      separator: '[\s\-,;:!?=/|()\[\]"''`]+|\.(?!\w)|&(?:[lg]t|quot|#x27);'
 
-hooks: [github_markdown.py]
+hooks: [github_markdown.py, search_index.py]
 markdown_extensions:
   - pymdownx.superfences
   - toc:
