@@ -12,6 +12,7 @@ public final class ErrorCodeException extends IOException {
 
   private final ErrorCode errorCode;
   private final int retryAfterMillis;
+  private final boolean needsAdmin;
 
   public ErrorCodeException(ErrorCode errorCode) {
     this(errorCode, errorCode.text());
@@ -27,9 +28,41 @@ public final class ErrorCodeException extends IOException {
   }
 
   public ErrorCodeException(ErrorCode errorCode, String detail, int retryAfterMillis) {
+    this(errorCode, detail, retryAfterMillis, usuallyNeedsAdmin(errorCode));
+  }
+
+  private ErrorCodeException(
+      ErrorCode errorCode, String detail, int retryAfterMillis, boolean needsAdmin) {
     super(detail);
     this.errorCode = errorCode;
     this.retryAfterMillis = retryAfterMillis;
+    this.needsAdmin = needsAdmin;
+  }
+
+  /** Returns a failure that only the calling program can avoid or fix, whatever its code. */
+  public static ErrorCodeException forUser(ErrorCode errorCode, String detail) {
+    return new ErrorCodeException(errorCode, detail, 0, false);
+  }
+
+  /** Returns a failure that only an admin can fix, whatever its code. */
+  public static ErrorCodeException forAdmin(ErrorCode errorCode, String detail) {
+    return new ErrorCodeException(errorCode, detail, 0, true);
+  }
+
+  private static boolean usuallyNeedsAdmin(ErrorCode code) {
+    return switch (code) {
+      case EIO -> true;
+      case CHANGED, OVERWRITTEN -> false;
+      default -> !code.isErrno();
+    };
+  }
+
+  /**
+   * Whether a program's call that fails with this is a problem for {@code curvefs status}. Unless
+   * the failure says otherwise, that holds if the program sees EIO.
+   */
+  public boolean needsAdmin() {
+    return needsAdmin;
   }
 
   /** Returns the delay that an overloaded server asks for before a retry; 0 for other errors. */

@@ -1,10 +1,8 @@
 package io.curvefs.objectstore;
 
-import java.io.IOException;
+import io.curvefs.runtime.io.LocalHostName;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -45,21 +43,12 @@ public final class JournalClaimingObjectStore extends ForwardingObjectStore {
       ObjectStore store, String fsUuid, List<String> journals, BooleanSupplier isDrained) {
     super(store);
     this.fsUuid = fsUuid;
-    String host = hostName();
+    String host = LocalHostName.get();
     this.locations =
         journals.stream()
             .map(journal -> (host + ":" + journal).getBytes(StandardCharsets.UTF_8))
             .toList();
     this.isDrained = isDrained;
-  }
-
-  /** Reads the host name without a DNS lookup. */
-  private static String hostName() {
-    try {
-      return Files.readString(Path.of("/proc/sys/kernel/hostname")).strip();
-    } catch (IOException e) {
-      return "unknown";
-    }
   }
 
   @Override

@@ -1,6 +1,7 @@
 package io.curvefs.objectstore;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.runtime.flow.RecentFailure;
 import java.util.EnumMap;
 import java.util.Map;
 import java.util.Objects;
@@ -40,6 +41,7 @@ public final class ObjectStoreMetrics {
   private final LongAdder bytesReceived = new LongAdder();
   private final LongAdder outages = new LongAdder();
   private final TransferTime downloads = new TransferTime(System::nanoTime);
+  private final RecentFailure failedAttempt = new RecentFailure(System::nanoTime);
   private final DoubleAdder downloadLimitWaitSeconds = new DoubleAdder();
 
   /** The {@link System#nanoTime} at which the current outage began; null if there is none. */
@@ -117,6 +119,11 @@ public final class ObjectStoreMetrics {
   /** Counts a call that failed with an {@link ObjectStoreException}. */
   public void error() {
     errors.increment();
+  }
+
+  /** Returns the latest failure of an attempt or a probe, other than that of a missing object. */
+  public RecentFailure failedAttempt() {
+    return failedAttempt;
   }
 
   /** Records that the store has not responded since a {@link System#nanoTime} value. */

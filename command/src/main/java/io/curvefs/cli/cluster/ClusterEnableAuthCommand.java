@@ -17,6 +17,7 @@ import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.auth.ClusterKey;
 import io.curvefs.runtime.auth.TokenSource.Keyring;
+import io.curvefs.runtime.io.LocalHostName;
 import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
@@ -163,7 +164,7 @@ public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
   private static void saveAdminToken(AdminClient client, ClusterKey key) throws IOException {
     Path file = Keyring.ofThisUser().fileFor("cluster-" + key + "-admin");
     if (Keyring.readValid(file).isEmpty()) {
-      String note = "of the user who enabled authentication, on " + AdminClient.hostName();
+      String note = "of the user who enabled authentication, on " + LocalHostName.get();
       Keyring.append(file, TokenCommand.create(client, Grant.newBuilder(), note), note);
     }
     System.out.println("admin token saved in " + file);

@@ -18,7 +18,6 @@ import io.curvefs.tools.status.StatusServer;
 import io.curvefs.tools.status.StatusText;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -29,9 +28,10 @@ import picocli.CommandLine.Option;
     description = {
       "Show the whole cluster on one screen, or as a web page. Begins with the problems and their"
           + " fixes, followed by the metaservers, file systems, mounts, caches and busiest jobs.",
-      "Exits with 1 if 'curvefs cluster' finds a problem; if a backup is late; if a memcached server"
-          + " or a mount does not respond; if write-back data is lost or an hour old; if volumes or"
-          + " the quota of a root directory are 95 %% full; or if a part of the status is unknown."
+      "Exits with 1 if 'curvefs cluster' finds a problem; if a mount fails calls, stalls them for 30 s"
+          + " or cannot use its store; if a backup is late; if a memcached server does not respond; if"
+          + " write-back data is lost, an hour old or on a silent mount; if volumes or the quota of a"
+          + " root directory are 95 %% full; or if a part of the status is unknown."
     })
 public final class StatusCommand extends MetaServerRequestCommand {
   @Option(names = "--json", description = "Print JSON, with all rows and up to 100 jobs.")
@@ -89,8 +89,7 @@ public final class StatusCommand extends MetaServerRequestCommand {
   /** Ends with an error if the token is rejected, so that a revoked token shows nothing more. */
   private void serve(HostPort address) throws IOException {
     ActivityHistory history = new ActivityHistory();
-    long started = System.nanoTime();
-    try (StatusServer server = new StatusServer(address, page(history, started))) {
+    try (StatusServer server = new StatusServer(address, page(history))) {
       if (!server.isOnLoopback()) {
         System.err.println(
             "curvefs: warning: the page and its secret cross the network unencrypted: prefer the default address and 'ssh -L'");
@@ -98,16 +97,16 @@ public final class StatusCommand extends MetaServerRequestCommand {
       System.out.println("The status is at " + server.url() + " until Ctrl-C");
       while (!Thread.currentThread().isInterrupted()) {
         Scheduler.SYSTEM.pause(StatusServer.INTERVAL);
-        server.setPage(page(history, started));
+        server.setPage(page(history));
       }
     }
   }
 
-  private String page(ActivityHistory history, long startedNanos) throws IOException {
+  private String page(ActivityHistory history) throws IOException {
     ClusterOverview overview = collect();
     JobRankingReport jobs = overview.jobs();
     if (jobs != null) {
-      history.add(Duration.ofNanos(System.nanoTime() - startedNanos), jobs.ranking().getTotal());
+      history.add(overview.time(), jobs.ranking().getTotal());
     }
     return StatusPage.render(overview, new StatusFindings(overview), history);
   }

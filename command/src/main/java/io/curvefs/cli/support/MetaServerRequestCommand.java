@@ -12,6 +12,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.io.LocalHostName;
 import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.Network;
@@ -186,7 +187,7 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
           metaservers(),
           fileSystem,
           Session.newBuilder()
-              .setHost(AdminClient.hostName())
+              .setHost(LocalHostName.get())
               .setMountPoint(command)
               .setReadOnly(readOnly)
               .setPid(ProcessHandle.current().pid())

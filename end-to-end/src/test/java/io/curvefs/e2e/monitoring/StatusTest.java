@@ -3,6 +3,7 @@ package io.curvefs.e2e.monitoring;
 import static io.curvefs.localcluster.LocalClusterArguments.line;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.sun.net.httpserver.HttpServer;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Chromium;
@@ -13,10 +14,14 @@ import io.curvefs.e2e.fixture.Memcached;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
+import io.curvefs.runtime.metrics.HttpListeners;
+import io.curvefs.runtime.rpc.HostPort;
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
@@ -67,10 +72,12 @@ class StatusTest {
             .contains("Throughput", "replica leader", "class=\"host good\"", "3.0 MiB")
             .doesNotContain(Cluster.ACCESS_KEY, Cluster.SECRET_KEY);
 
+        String healthy = fetch(url);
+
         cluster.s3().kill();
         Files.write(mount.path("checkpoint"), new byte[1 << 20]);
         cluster.fs("set", "train", "--backup-interval", "1s").ok();
-        awaitPage(url, "the object store does not respond to 1 mount of 'train'");
+        awaitPage(url, "the object store is unusable for ", mount.root().toString());
         mount.kill();
         mount.forget();
         memcached.kill();
@@ -80,7 +87,7 @@ class StatusTest {
           "server 3 is down",
           "memcached on " + memcached.address() + " does not respond",
           "the backup of 'train' is late",
-          "'train' lacks the write-back data of 1 file"
+          "'train' lacks the write-back data of 1 file (at least 1.0 MiB)"
         };
         awaitPage(url, faults);
         Path file = Files.writeString(directory.resolve("status.html"), "an earlier page");
@@ -95,7 +102,11 @@ class StatusTest {
         assertThat(status.out()).contains("2 of 3 up");
         assertThat(Files.readString(file)).contains(faults).doesNotContain("refresh");
         assertThat(Shell.run("stat", "-c", "%a", file).ok().out()).isEqualTo("600\n");
-        assertThat(browser.load(url, directory.resolve("faulty")))
+        assertThat(
+                showInTurn(browser, healthy.replace("<body>", "<body id=\"first\">"), fetch(url)))
+            .contains("<body id=\"first\" class=\"stale\">", "<title>curvefs status: out of date")
+            .containsPattern(">These figures are \\d+ s old")
+            .doesNotContain("<h1>Healthy")
             .contains(faults)
             .contains("replica bad", "class=\"host bad\"")
             .doesNotContain(Cluster.ACCESS_KEY, Cluster.SECRET_KEY);
@@ -103,6 +114,38 @@ class StatusTest {
         serve.kill();
       }
     }
+  }
+
+  /** Returns what the browser shows after a server has sent one page, then another, then errors. */
+  private String showInTurn(Chromium browser, String... pages) throws IOException {
+    AtomicInteger requests = new AtomicInteger();
+    HttpServer server = HttpListeners.bind(new HostPort("127.0.0.1", 0), "the test");
+    server.createContext(
+        "/page",
+        exchange -> {
+          try (exchange) {
+            int turn = requests.getAndIncrement();
+            boolean isLeft = turn < pages.length;
+            HttpListeners.reply(
+                exchange,
+                isLeft ? 200 : 404,
+                "text/html; charset=utf-8",
+                isLeft ? pages[turn] : "gone");
+          }
+        });
+    server.start();
+    try {
+      return browser.load(
+          "http://127.0.0.1:" + server.getAddress().getPort() + "/page",
+          directory.resolve("turns"),
+          "--virtual-time-budget=30000");
+    } finally {
+      server.stop(0);
+    }
+  }
+
+  private static String fetch(String url) {
+    return Shell.run("curl", "-sSf", "--noproxy", "*", url).ok().out();
   }
 
   private static void assertHealthy(Cluster cluster) {
@@ -164,7 +207,7 @@ class StatusTest {
           "the page",
           TIMEOUT,
           () -> {
-            page.set(Shell.run("curl", "-sSf", "--noproxy", "*", url).ok().out());
+            page.set(fetch(url));
             return Stream.of(texts).allMatch(page.get()::contains);
           });
     } catch (AssertionError e) {

@@ -6,6 +6,7 @@ import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /** The storage back end through which a mount reads and writes file data. */
@@ -34,6 +35,16 @@ interface DataPath extends AutoCloseable {
   /** Returns null on volumes. */
   default @Nullable CompactionStorage compactionStorage() {
     return null;
+  }
+
+  /** Returns why I/O may be waiting, with the fix. Does not block. */
+  Optional<String> waitCause();
+
+  /**
+   * Returns why the object store cannot be used, even if no program waits for it. Does not block.
+   */
+  default Optional<String> storeProblem() {
+    return Optional.empty();
   }
 
   /**

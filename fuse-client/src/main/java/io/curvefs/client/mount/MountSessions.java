@@ -15,6 +15,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.io.LocalHostName;
 import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.Network;
 import io.curvefs.runtime.time.Scheduler;
@@ -22,8 +23,6 @@ import io.curvefs.slice.Sites;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
-import java.net.InetAddress;
-import java.net.UnknownHostException;
 import java.nio.file.Path;
 import java.util.Objects;
 
@@ -41,7 +40,7 @@ final class MountSessions {
       throws ErrorCodeException {
     Session description =
         Session.newBuilder()
-            .setHost(hostName())
+            .setHost(LocalHostName.get())
             .setMountPoint(mountPoint.toString())
             .setCsiVolume(System.getenv().getOrDefault(MountProcess.CSI_VOLUME_VARIABLE, ""))
             .setPid(ProcessHandle.current().pid())
@@ -137,13 +136,5 @@ final class MountSessions {
       throw new IOException("option subdir=" + options.subDirectory() + " is not a directory");
     }
     return at;
-  }
-
-  private static String hostName() {
-    try {
-      return InetAddress.getLocalHost().getHostName();
-    } catch (UnknownHostException e) {
-      return "unknown";
-    }
   }
 }

@@ -5,6 +5,7 @@ import io.curvefs.client.accesslog.AccessLog;
 import io.curvefs.client.activity.ActivitySampler;
 import io.curvefs.client.activity.JobAccounting;
 import io.curvefs.client.activity.JobLoadReporter;
+import io.curvefs.client.activity.MountTroubleTracker;
 import io.curvefs.client.control.MountSourceAddress;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.file.DirtyMemoryLimiter;
@@ -192,7 +193,13 @@ public final class MountStartup {
     DataLayer data = openData(namespace, meta, fileSystem, kernel);
     VfsLayer files = openVfs(namespace, meta, data, accessLog);
     registerMetrics(meta, data, files.vfs(), accessLog);
-    JnrFuseMount fuse = openFuse(files, meta.clock(), kernel, localLocks, accessLog);
+    MountTroubleTracker troubles =
+        new MountTroubleTracker(
+            System::nanoTime,
+            List.of(meta::retryCause, data.path()::waitCause),
+            data.path()::storeProblem);
+    meta.reportTroubles(troubles::report);
+    JnrFuseMount fuse = openFuse(files, troubles, meta.clock(), kernel, localLocks, accessLog);
     MountTable.MountEntry entry =
         inherited != null
             ? inherited.entry()
@@ -401,6 +408,7 @@ public final class MountStartup {
 
   private JnrFuseMount openFuse(
       VfsLayer files,
+      MountTroubleTracker troubles,
       WallClock clock,
       KernelNotifier kernel,
       boolean localLocks,
@@ -426,6 +434,7 @@ public final class MountStartup {
         clock,
         registry,
         files.jobs(),
+        troubles,
         accessLog,
         succession.state(),
         succession.connection(),

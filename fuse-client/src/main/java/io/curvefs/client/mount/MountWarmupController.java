@@ -33,7 +33,6 @@ import io.curvefs.proto.MountCacheReport;
 import io.curvefs.proto.MountJob;
 import io.curvefs.proto.WarmupQuery;
 import io.curvefs.proto.WarmupReply;
-import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
@@ -143,10 +142,6 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   MountCacheReport cacheReport() {
     MountCacheReport.Builder report =
         caches.report().setSharedCache(meta.routing().getCacheCluster().getName());
-    Gauge outage = registry.find("curvefs.s3.outage.seconds").gauge();
-    if (outage != null) {
-      report.setStoreOutageSeconds((int) Math.ceil(outage.value()));
-    }
     ActiveWarmup opened = open;
     if (opened != null) {
       report
@@ -239,11 +234,22 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
     if (name.startsWith(TreeProtocol.WARMUPS)) {
       return answer(caller, inode, name.substring(TreeProtocol.WARMUPS.length())).toByteString();
     }
-    return switch (name) {
-      case WarmupXattrs.OP -> open().curveFs.get(warmupCaller(caller, inode), inode);
-      case WarmupXattrs.LIST -> open().curveFs.list(warmupCaller(caller, inode));
-      default -> throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
-    };
+    try {
+      return switch (name) {
+        case WarmupXattrs.OP -> open().curveFs.get(warmupCaller(caller, inode), inode);
+        case WarmupXattrs.LIST -> open().curveFs.list(warmupCaller(caller, inode));
+        default -> throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
+      };
+    } catch (IOException e) {
+      throw refusal(e);
+    }
+  }
+
+  /** A warmup that cannot start concerns only its user, like one that fails. */
+  private static ErrorCodeException refusal(IOException failure) {
+    return failure instanceof ErrorCodeException coded
+        ? coded
+        : ErrorCodeException.forUser(ErrorCode.EIO, String.valueOf(failure.getMessage()));
   }
 
   private WarmupReply answer(CallerCredentials caller, InodeId inode, String encoded) {
@@ -284,7 +290,11 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
       if (!inode.equals(root) && !mounts.hasWholeMount(CallerProcess.of(caller, false, acls))) {
         authorizer.require(caller);
       }
-      open().curveFs.set(warmupCaller(caller, root), inode, value);
+      try {
+        open().curveFs.set(warmupCaller(caller, root), inode, value);
+      } catch (IOException e) {
+        throw refusal(e);
+      }
       return true;
     }
     return false;

@@ -2,9 +2,11 @@ package io.curvefs.client.mount;
 
 import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.page.PagePool;
+import io.curvefs.client.activity.MountTroubleTracker;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIoProvider;
+import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.BlockSinkProvider;
 import io.curvefs.client.file.object.BucketBlockLoader;
 import io.curvefs.client.file.object.ImportedBlockLoader;
@@ -40,6 +42,7 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
+import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledExecutorService;
@@ -194,6 +197,23 @@ final class ObjectDataPath implements DataPath {
     List<String> warnings = new ArrayList<>(journalWarnings);
     warnings.addAll(caches.warnings());
     return warnings;
+  }
+
+  @Override
+  public Optional<String> waitCause() {
+    return objects.metrics().failedAttempt().cause();
+  }
+
+  @Override
+  public Optional<String> storeProblem() {
+    if (objects.metrics().outageSeconds() > 0) {
+      return waitCause().or(() -> Optional.of("it does not respond: check it and the network"));
+    }
+    return fileIoProvider()
+        .backlog()
+        .staged()
+        .filter(staged -> staged.oldest().compareTo(MountTroubleTracker.STALL) >= 0)
+        .map(WriteBackBacklogStats::failure);
   }
 
   @Override

@@ -19,6 +19,7 @@ import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
 /** The data path for files stored on volumes, which are read and written in place. Thread-safe. */
@@ -143,6 +144,11 @@ final class VolumeDataPath implements DataPath {
   @Override
   public FileIoProvider fileIoProvider() {
     return contents;
+  }
+
+  @Override
+  public Optional<String> waitCause() {
+    return contents.waitCause();
   }
 
   @Override

@@ -24,6 +24,9 @@ public record ReadinessCheck(ServerId self, ClusterMap map, HostedGroups hosted)
     if (map.groups().isEmpty()) {
       return Optional.of("the coordinator has not responded: check the other metaservers");
     }
+    if (assignedGroups().stream().map(RaftGroupId::new).anyMatch(this::hasHungWrite)) {
+      return Optional.of("a write to the Raft log hangs: check the kernel log for a failed disk");
+    }
     Map<Integer, CompletableFuture<Boolean>> behind = new TreeMap<>();
     assignedGroups().forEach(group -> behind.put(group, isCaughtUp(new RaftGroupId(group))));
     behind.values().removeIf(hosted.scheduler()::join);
@@ -44,6 +47,11 @@ public record ReadinessCheck(ServerId self, ClusterMap map, HostedGroups hosted)
       groups.add(RaftGroupId.COORDINATOR.value());
     }
     return groups;
+  }
+
+  private boolean hasHungWrite(RaftGroupId group) {
+    RaftGroupReplica<?> replica = hosted.raft(group);
+    return replica != null && replica.logWriteAge().compareTo(RaftGroupReplica.HUNG_WRITE_AGE) > 0;
   }
 
   private CompletableFuture<Boolean> isCaughtUp(RaftGroupId group) {

@@ -171,6 +171,7 @@ public final class ServerMetrics implements AutoCloseable {
     position("curvefs.raft.committed.index", group, ReplicaRaftProgress::committedIndex);
     position("curvefs.raft.applied.index", group, ReplicaRaftProgress::appliedIndex);
     gauge("curvefs.raft.log.bytes", group.id(), group::logBytes);
+    gauge("curvefs.raft.log.write.age.seconds", group.id(), () -> group.logWriteAge().toSeconds());
     store("curvefs.store.file.bytes", group, SizeStats::fileBytes);
     store("curvefs.store.memory.bytes", group, SizeStats::memoryBytes);
     store("curvefs.store.rows", group, SizeStats::rows);

@@ -32,6 +32,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -377,6 +378,11 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
   @Override
   public SnapshotTraffic snapshotTraffic() {
     return files.snapshots().traffic();
+  }
+
+  @Override
+  public Duration logWriteAge() {
+    return entries.writeAge();
   }
 
   @Override

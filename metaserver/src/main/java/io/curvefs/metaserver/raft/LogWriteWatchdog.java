@@ -16,7 +16,7 @@ final class LogWriteWatchdog {
    * Clients wait for a minute, so this tolerates a slow disk and still leaves time to elect another
    * leader.
    */
-  static final Duration WRITE_TIMEOUT = Duration.ofSeconds(30);
+  static final Duration WRITE_TIMEOUT = RaftGroupReplica.HUNG_WRITE_AGE;
 
   private static final int OVERDUE_CHECKS_MAX = 3;
 
@@ -62,6 +62,12 @@ final class LogWriteWatchdog {
     void end() {
       writing = false;
     }
+
+    /** Returns how long the current write has taken; zero if there is none. */
+    Duration writeAge() {
+      long now = nanoTime.getAsLong();
+      return Duration.ofNanos(writing ? Math.max(0, now - since) : 0);
+    }
   }
 
   /**
@@ -84,7 +90,7 @@ final class LogWriteWatchdog {
   /** Checks for hung writes. Must be called every second, from one thread. */
   void check() {
     for (WatchedLog log : logs) {
-      boolean isLate = log.writing && nanoTime.getAsLong() - log.since > WRITE_TIMEOUT.toNanos();
+      boolean isLate = log.writeAge().compareTo(WRITE_TIMEOUT) > 0;
       log.overdueChecks = isLate && log.isLed.getAsBoolean() ? log.overdueChecks + 1 : 0;
       if (log.overdueChecks == OVERDUE_CHECKS_MAX) {
         fatal.accept(

@@ -11,6 +11,7 @@ import com.alipay.sofa.jraft.entity.codec.v2.LogEntryV2CodecFactory;
 import com.alipay.sofa.jraft.option.LogStorageOptions;
 import com.alipay.sofa.jraft.storage.LogStorage;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -242,6 +243,10 @@ final class RaftGroupLogStorage implements LogStorage {
     first = next;
     last = 0;
     return tryWrite(() -> store.clear(number, next));
+  }
+
+  Duration writeAge() {
+    return watched.writeAge();
   }
 
   /** Returns the approximate size on disk, or 0 if the store is being closed. */

@@ -12,6 +12,7 @@ import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Collections;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -29,6 +30,9 @@ import org.jspecify.annotations.Nullable;
  * @param <O> the state machine's outcome type
  */
 public interface RaftGroupReplica<O> extends AutoCloseable {
+  /** A log write that takes longer than this means that the disk hangs. */
+  Duration HUNG_WRITE_AGE = Duration.ofSeconds(30);
+
   RaftGroupId id();
 
   /** Returns this server's Raft name. */
@@ -207,6 +211,9 @@ public interface RaftGroupReplica<O> extends AutoCloseable {
 
   /** Returns the approximate size of the log on disk. */
   long logBytes();
+
+  /** Returns how long the unfinished write to the log has taken; zero if there is none. */
+  Duration logWriteAge();
 
   /** Returns the index before which the log has been truncated. */
   long firstLogIndex();

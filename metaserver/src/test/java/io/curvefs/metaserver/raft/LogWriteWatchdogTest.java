@@ -43,4 +43,15 @@ class LogWriteWatchdogTest {
     pass(100);
     assertThat(told).isEmpty();
   }
+
+  @Test
+  void a_follower_reports_the_age_of_its_unfinished_write_only() {
+    LogWriteWatchdog.WatchedLog log = watch.watch("/data/groups/1/log", () -> false);
+    log.begin();
+    pass(45);
+    assertThat(log.writeAge()).hasSeconds(45);
+    log.end();
+    pass(45);
+    assertThat(log.writeAge()).isZero();
+  }
 }

@@ -464,6 +464,11 @@ final class SimulatedReplica<O> implements RaftGroupReplica<O> {
   }
 
   @Override
+  public Duration logWriteAge() {
+    return Duration.ZERO;
+  }
+
+  @Override
   public long logBytes() {
     return 0;
   }

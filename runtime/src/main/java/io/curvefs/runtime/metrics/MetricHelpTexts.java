@@ -130,6 +130,7 @@ final class MetricHelpTexts {
       curvefs.sessions Mounts that have a session; 0 unless this server leads group 0.
       curvefs.raft.entries Entries that this server proposed and that were applied.
       curvefs.raft.commits Latency from proposing an entry to its response.
+      curvefs.raft.log.write.age.seconds How long the unfinished write to the Raft log has taken; 0 if there is none.
       curvefs.raft.log.writes Latency of Raft log writes, each with one fsync.
       curvefs.raft.applies Time to apply a batch of log entries.
       curvefs.raft.leader 1 if this server leads the group, else 0.

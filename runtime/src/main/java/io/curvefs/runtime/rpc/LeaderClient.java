@@ -10,6 +10,7 @@ import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.flow.ExponentialBackoff;
+import io.curvefs.runtime.flow.RecentFailure;
 import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
 import java.util.List;
@@ -53,6 +54,7 @@ public final class LeaderClient {
   private final Predicate<RaftGroupId> exists;
   private final ScheduledExecutorService timer;
   private final Map<RaftGroupId, HostPort> leaders = new ConcurrentHashMap<>();
+  private final RecentFailure retried = new RecentFailure(() -> scheduler().nanoTime());
 
   /**
    * @param members returns the currently known addresses of a group's servers; may return an empty
@@ -300,6 +302,8 @@ public final class LeaderClient {
             attempt();
             return;
           }
+        } else {
+          retried.record("group " + group + " has no leader: see 'curvefs cluster'");
         }
         retryAfterBackoff(
             new ErrorCodeException(
@@ -312,9 +316,17 @@ public final class LeaderClient {
           case UNREACHABLE, TIMED_OUT -> {
             unresponsive = refused.errorCode() == ErrorCode.TIMED_OUT ? target : null;
             leaders.remove(group, target);
+            retried.record(
+                "metaserver %s does not respond (%s): check it, and the network and firewall between it and the mount"
+                    .formatted(target, refused.getMessage()));
             retryAfterBackoff(refused);
           }
-          case BUSY -> retryAfterBackoff(refused);
+          case BUSY -> {
+            retried.record(
+                "metaserver %s is busy (%s): see 'curvefs cluster' and 'curvefs top'"
+                    .formatted(target, refused.getMessage()));
+            retryAfterBackoff(refused);
+          }
           default -> result.completeExceptionally(refused);
         }
       } else {
@@ -359,6 +371,11 @@ public final class LeaderClient {
    */
   public Optional<HostPort> cachedLeader(RaftGroupId group) {
     return Optional.ofNullable(leaders.get(group));
+  }
+
+  /** Returns why a request had to be retried lately, with the fix. */
+  public Optional<String> retryCause() {
+    return retried.cause();
   }
 
   /** Where a server listens for requests. */

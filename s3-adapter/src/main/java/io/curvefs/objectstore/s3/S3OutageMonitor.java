@@ -82,10 +82,17 @@ final class S3OutageMonitor {
   /** Records the end of an attempt. The failure is null on success. */
   synchronized void attemptFinished(@Nullable ObjectStoreException failure) {
     inFlight--;
+    record(failure);
     if (!indicatesOutage(failure)) {
       markHealthy();
     } else {
       failing = true;
+    }
+  }
+
+  private void record(@Nullable ObjectStoreException failure) {
+    if (failure != null && failure.kind() != Kind.NOT_FOUND && failure.kind() != Kind.CHANGED) {
+      metrics.failedAttempt().record(String.valueOf(failure.getMessage()));
     }
   }
 
@@ -127,6 +134,9 @@ final class S3OutageMonitor {
 
   private synchronized void onProbeResult(@Nullable ObjectStoreException failure) {
     probing = false;
+    if (indicatesOutage(failure)) {
+      record(failure);
+    }
     if (!indicatesOutage(failure)) {
       markHealthy();
     } else if (failure != null

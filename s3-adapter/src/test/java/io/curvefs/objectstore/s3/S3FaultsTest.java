@@ -182,8 +182,8 @@ class S3FaultsTest {
   @ParameterizedTest
   @EnumSource(
       value = Fault.class,
-      mode = EnumSource.Mode.EXCLUDE,
-      names = {"NOT_IMPLEMENTED_501", "MISSING_MD5_400", "NO_SUCH_KEY_404"})
+      mode = EnumSource.Mode.MATCH_NONE,
+      names = {".*_4..", "NOT_IMPLEMENTED_501", "FULL_507"})
   @Tag("extended")
   void a_whole_get_that_meets_a_fault_twice_returns_good_bytes_the_third_time(Fault fault)
       throws Exception {

@@ -46,6 +46,18 @@ public final class HttpFaultProxy implements AutoCloseable {
     MISSING_MD5_400("400 Bad Request", "InvalidRequest"),
     /** Answers 404 instead of forwarding, as Google Cloud Storage does for a missing object. */
     NO_SUCH_KEY_404("404 Not Found", "NoSuchKey"),
+    /** Answers 403 instead of forwarding, as for keys that have expired. */
+    UNKNOWN_KEY_403("403 Forbidden", "InvalidAccessKeyId"),
+    /** Answers 403 instead of forwarding, as to a host whose clock is wrong. */
+    SKEWED_CLOCK_403("403 Forbidden", "RequestTimeTooSkewed"),
+    /** Answers 403 instead of forwarding, as for an archived object. */
+    ARCHIVED_403("403 Forbidden", "InvalidObjectState"),
+    /** Answers 403 instead of forwarding, as Ceph does for a bucket that is over its quota. */
+    OVER_QUOTA_403("403 Forbidden", "QuotaExceeded"),
+    /** Answers 404 instead of forwarding, as for a deleted bucket. */
+    NO_SUCH_BUCKET_404("404 Not Found", "NoSuchBucket"),
+    /** Answers 507 instead of forwarding, as MinIO does when its disks are full. */
+    FULL_507("507 Insufficient Storage", "XMinioStorageFull"),
     /** Takes the request's head and says nothing until {@link HttpFaultProxy#close}. */
     HANG,
     /** Lets half of the body pass, then nothing until {@link HttpFaultProxy#close}. */

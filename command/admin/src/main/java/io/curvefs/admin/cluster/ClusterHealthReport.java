@@ -101,6 +101,7 @@ public final class ClusterHealthReport {
           "if a majority of the metaservers has lost its disks for good, run 'curvefs cluster rebuild' on a survivor;"
               + " see docs/operating/recover.md");
     }
+    checkHungDisks();
     checkConnectivity();
     // A full disk may be the reason why a server is behind or cut off, so no state hides it.
     List<MetaserverStatus> full =
@@ -343,6 +344,15 @@ public final class ClusterHealthReport {
             name
                 + " is running, but its heartbeats do not reach the coordinator: check the network and its log before you stop another server");
       }
+    }
+  }
+
+  private void checkHungDisks() {
+    for (MetaserverStatus server : servers(ServerHealthState.HUNG)) {
+      problems.add(
+          "the disk of %s has not completed a write for %s: check the kernel log (dmesg) there, and stop no other server until it is fixed"
+              .formatted(
+                  names(List.of(server), ""), DurationFormat.approximate(server.logWriteAge())));
     }
   }
 

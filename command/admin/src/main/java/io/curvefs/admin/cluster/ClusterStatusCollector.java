@@ -50,6 +50,7 @@ public final class ClusterStatusCollector {
   private static final String LEADER_KNOWN = "curvefs.raft.leader.known";
   static final String APPLIED = "curvefs.raft.applied.index";
   private static final String FIRST_INDEX = "curvefs.raft.first.index";
+  private static final String LOG_WRITE_AGE = "curvefs.raft.log.write.age.seconds";
   private static final String BACKLOG_BYTES = "curvefs.inline.backlog.bytes";
   private static final String BACKLOG_AGE = "curvefs.inline.backlog.age.seconds";
 
@@ -173,6 +174,14 @@ public final class ClusterStatusCollector {
         .reduce(InlineBacklog.NONE, InlineBacklog::plus);
   }
 
+  private static Duration logWriteAge(Map<String, Double> metrics) {
+    return Duration.ofSeconds(
+        metricByGroup(metrics, LOG_WRITE_AGE).values().stream()
+            .mapToLong(Double::longValue)
+            .max()
+            .orElse(0));
+  }
+
   private static Duration statsTimeout(@Nullable ServerBalance reported) {
     if (reported == null || !reported.hasHeartbeatAgeMillis() || reported.getAwaitingHeartbeat()) {
       return RPC_TIMEOUT;
@@ -262,6 +271,7 @@ public final class ClusterStatusCollector {
               isUp ? hosted.size() : groups(id, routing),
               whole,
               behind,
+              logWriteAge(answer),
               answer.get(RaftStatsClient.DISK_FREE),
               reportedByCoordinator.get(id),
               new PeerConnectivity(

@@ -1,5 +1,6 @@
 package io.curvefs.admin.cluster;
 
+import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.Routing;
@@ -46,6 +47,7 @@ public record ReportedClusterStatus(
   enum ServerHealthState {
     DOWN,
     DAMAGED,
+    HUNG,
     CUT_OFF,
     BEHIND,
     FULL,
@@ -94,6 +96,7 @@ public record ReportedClusterStatus(
    * @param hasAllGroups whether it has applied entries of every group assigned to it, and needs no
    *     snapshot
    * @param behind log entries, over all groups, that other servers have applied and it has not
+   * @param logWriteAge how long its oldest unfinished write to a Raft log has taken
    * @param free free bytes on its data disk; null if not reported
    * @param coordinatorInfo the coordinator's information about it; null if there is none
    * @param version empty if it is down
@@ -106,6 +109,7 @@ public record ReportedClusterStatus(
       int groups,
       boolean hasAllGroups,
       double behind,
+      Duration logWriteAge,
       @Nullable Double free,
       @Nullable ServerBalance coordinatorInfo,
       PeerConnectivity links,
@@ -124,6 +128,9 @@ public record ReportedClusterStatus(
     ServerHealthState stateApartFromDamage() {
       if (!isResponding) {
         return ServerHealthState.DOWN;
+      }
+      if (logWriteAge.compareTo(RaftGroupReplica.HUNG_WRITE_AGE) > 0) {
+        return ServerHealthState.HUNG;
       }
       if (links.isolated() || !links.leaderless().isEmpty() || missesHeartbeats()) {
         return ServerHealthState.CUT_OFF;

@@ -20,6 +20,7 @@ import io.curvefs.proto.SessionOwners;
 import io.curvefs.runtime.auth.AccessToken;
 import io.curvefs.runtime.auth.GrantChecks;
 import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.io.LocalHostName;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
@@ -65,7 +66,7 @@ public final class UpgradeCheck {
       check.refused.add(
           new Item(
               "host",
-              AdminClient.hostName(),
+              LocalHostName.get(),
               "",
               "it has tokens, and this cluster has no authentication, so its commands and new"
                   + " mounts reject the cluster",

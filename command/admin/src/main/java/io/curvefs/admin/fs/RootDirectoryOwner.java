@@ -7,6 +7,7 @@ import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.runtime.io.LocalHostName;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.Network;
 import io.curvefs.runtime.time.Scheduler;
@@ -28,7 +29,7 @@ public final class RootDirectoryOwner {
             servers,
             fileSystem,
             Session.newBuilder()
-                .setHost(AdminClient.hostName())
+                .setHost(LocalHostName.get())
                 .setMountPoint("chown")
                 .setPid(ProcessHandle.current().pid())
                 .build(),

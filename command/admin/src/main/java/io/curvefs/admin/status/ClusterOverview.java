@@ -6,6 +6,7 @@ import io.curvefs.admin.cluster.ReportedClusterStatus;
 import io.curvefs.admin.status.FileSystemDetails.JournalLocation;
 import io.curvefs.admin.status.MountSet.CacheUsage;
 import io.curvefs.proto.MountCacheReport;
+import io.curvefs.proto.VanishedMount;
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
@@ -26,11 +27,19 @@ public record ClusterOverview(
     ReportedClusterStatus cluster,
     Map<String, FileSystemDetails> details,
     @Nullable MountSet mounts,
+    List<VanishedMount> vanishedMounts,
     List<SharedCache> sharedCaches,
     @Nullable JobRankingReport jobs,
-    Map<String, String> missing) {
+    Map<String, MissingPart> missing) {
   /** The name of the part that lists the file systems. */
   public static final String FILE_SYSTEMS = "the file systems";
+
+  /**
+   * Why a part is unknown.
+   *
+   * @param isDenied whether the token does not allow the part
+   */
+  public record MissingPart(String reason, boolean isDenied) {}
 
   /** A memcached cluster, and what its servers have answered this host. */
   public record SharedCache(String name, List<ProbeResult> servers) {

@@ -7,7 +7,9 @@ import io.curvefs.admin.volume.VolumeUsageClient;
 import io.curvefs.posix.QuotaTotals;
 import io.curvefs.proto.GetQuotas;
 import io.curvefs.proto.GetUsage;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.ListPending;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.QuotaUse;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
@@ -24,20 +26,32 @@ import java.util.TreeMap;
  *
  * @param quotas the directories that have a quota
  * @param volumes the space of each pool set; empty for a file system in a bucket
- * @param lostFiles for each write-back journal that is not mounted, the number of files that it has
- *     not uploaded. Only the oldest 1,024 pending files of each group are examined
+ * @param lostFiles for each write-back journal that is not mounted, what it has not uploaded. Only
+ *     the oldest 1,024 pending files of each group are examined
  */
 public record FileSystemDetails(
     UsageTotals usage,
     List<QuotaUse> quotas,
     List<PoolSetUsage> volumes,
     HeldSpaceReport heldSpace,
-    Map<JournalLocation, Long> lostFiles) {
+    Map<JournalLocation, LostData> lostFiles) {
   /** Where a write-back journal was last mounted. */
   public record JournalLocation(String host, String mountPoint) {
     @Override
     public String toString() {
       return host + ":" + mountPoint;
+    }
+  }
+
+  /**
+   * Write-back data that was not uploaded.
+   *
+   * @param bytes by how much it extends its files. The metaservers do not know the size of
+   *     overwrites
+   */
+  public record LostData(long files, long bytes) {
+    LostData plus(LostData other) {
+      return new LostData(files + other.files, bytes + other.bytes);
     }
   }
 
@@ -65,19 +79,23 @@ public record FileSystemDetails(
     return List.copyOf(client.readAll(routing, request, UsageTotals.TIMEOUT).values());
   }
 
-  private static Map<JournalLocation, Long> lostFiles(AdminClient client, Routing routing)
+  private static Map<JournalLocation, LostData> lostFiles(AdminClient client, Routing routing)
       throws IOException {
-    Map<JournalLocation, Long> files =
+    Map<JournalLocation, LostData> files =
         new TreeMap<>(Comparator.comparing(JournalLocation::toString));
     ReadRequest.Builder request =
         ReadRequest.newBuilder().setListPending(ListPending.getDefaultInstance());
     for (ReadReply page : readAll(client, routing, request)) {
-      page.getInodesList().stream()
-          .filter(file -> file.getNlink() > 0)
-          .flatMap(file -> file.getPendingList().stream())
-          .filter(mark -> page.getLostWritersList().contains(mark.getWriter()))
-          .map(mark -> new JournalLocation(mark.getHost(), mark.getMountPoint()))
-          .forEach(journal -> files.merge(journal, 1L, Long::sum));
+      for (Inode file : page.getInodesList()) {
+        for (PendingWrite mark : file.getPendingList()) {
+          if (file.getNlink() > 0 && page.getLostWritersList().contains(mark.getWriter())) {
+            files.merge(
+                new JournalLocation(mark.getHost(), mark.getMountPoint()),
+                new LostData(1, Math.max(0, mark.getLength() - file.getLength())),
+                LostData::plus);
+          }
+        }
+      }
     }
     return files;
   }

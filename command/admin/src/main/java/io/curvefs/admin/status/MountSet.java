@@ -3,6 +3,7 @@ package io.curvefs.admin.status;
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.proto.Client;
 import io.curvefs.proto.MountCacheReport;
+import io.curvefs.proto.MountTrouble;
 import io.curvefs.proto.Session;
 import java.time.Duration;
 import java.util.Comparator;
@@ -21,6 +22,9 @@ import java.util.stream.Collectors;
 public record MountSet(List<Client> mounts) {
   /** A mount sends a heartbeat every 4 s. */
   private static final Duration SILENT_AFTER = Duration.ofSeconds(10);
+
+  /** Keeps the status from flapping while calls fail or stall now and then. */
+  private static final Duration TROUBLE_CURRENT_FOR = Duration.ofMinutes(1);
 
   /** The size of a cache, and the reads that it has served since each mount's worker started. */
   public record CacheUsage(long bytes, long bytesMax, long hits, long misses) {
@@ -84,6 +88,27 @@ public record MountSet(List<Client> mounts) {
   /** Returns the mounts that have missed two heartbeats. */
   public MountSet silent() {
     return where(mount -> mount.getHeartbeatAgeMillis() >= SILENT_AFTER.toMillis());
+  }
+
+  /** Returns the mounts that have a {@linkplain #currentTroubles current trouble}. */
+  public MountSet troubled() {
+    return where(mount -> !currentTroubles(mount).isEmpty());
+  }
+
+  /** Returns the troubles of the last minute. A stall already names a store that causes it. */
+  static List<MountTrouble> currentTroubles(Client mount) {
+    List<MountTrouble> current =
+        mount.getTroubles().getTroublesList().stream()
+            .filter(trouble -> trouble.getAgeSeconds() < TROUBLE_CURRENT_FOR.toSeconds())
+            .toList();
+    return current.stream()
+        .filter(
+            trouble ->
+                trouble.getKind() != MountTrouble.Kind.UNUSABLE_STORE
+                    || current.stream()
+                        .filter(other -> other.getKind() == MountTrouble.Kind.STALLED_CALLS)
+                        .noneMatch(stall -> stall.getCause().contains(trouble.getCause())))
+        .toList();
   }
 
   /** Returns how far the clock that is most wrong is ahead of the metaservers', or 0. */

@@ -4,12 +4,16 @@ import io.curvefs.admin.cache.MemcachedProbe;
 import io.curvefs.admin.cluster.ClusterStatusCollector;
 import io.curvefs.admin.cluster.JobRankingReport;
 import io.curvefs.admin.cluster.ReportedClusterStatus;
+import io.curvefs.admin.status.ClusterOverview.MissingPart;
 import io.curvefs.admin.status.ClusterOverview.SharedCache;
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.cli.parallel.WorkerPool.InterruptPolicy;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.CacheClusterStatus;
+import io.curvefs.proto.Client;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
@@ -45,12 +49,13 @@ public final class OverviewCollector {
   /** Leaves time for a request to fail with its own cause. */
   private static final Duration WAIT_MAX = UsageTotals.TIMEOUT.plusSeconds(2);
 
+  private static final int FIRST_HEARTBEAT_SECONDS_MAX = 5;
   private static final int THREADS = 16;
   private static final int JOBS_MAX = 100;
 
   private final AdminClient client;
   private final WorkerPool threads;
-  private final Map<String, String> missing = new LinkedHashMap<>();
+  private final Map<String, MissingPart> missing = new LinkedHashMap<>();
   private long deadlineNanos;
 
   private record FileSystems(
@@ -79,7 +84,7 @@ public final class OverviewCollector {
 
   private ClusterOverview run(
       List<HostPort> given, Function<List<Long>, Map<Long, String>> userNames) throws IOException {
-    CompletableFuture<MountSet> mounts = threads.submit(this::mounts);
+    CompletableFuture<CoordinateReply> mounts = threads.submit(this::mounts);
     CompletableFuture<List<SharedCache>> caches = threads.submit(this::sharedCaches);
     CompletableFuture<JobRankingReport> jobs = threads.submit(() -> jobs(userNames));
     CompletableFuture<FileSystems> started = threads.submit(this::startDetails);
@@ -102,11 +107,13 @@ public final class OverviewCollector {
             servers.balance(),
             fileSystems.all(),
             servers.problem());
+    Optional<CoordinateReply> listed = await("the mounts", mounts);
     return new ClusterOverview(
         Instant.now(),
         cluster,
         details,
-        await("the mounts", mounts).orElse(null),
+        listed.map(reply -> MountSet.of(reply.getClientsList())).orElse(null),
+        listed.map(CoordinateReply::getVanishedMountsList).orElse(List.of()),
         await("the shared caches", caches).orElse(List.of()),
         await("the jobs", jobs).orElse(null),
         missing);
@@ -117,12 +124,16 @@ public final class OverviewCollector {
     try {
       return Optional.of(client.scheduler().await(result, left));
     } catch (TimeoutException e) {
-      missing.put(part, "no response within " + WAIT_MAX.toSeconds() + " s");
+      missing.put(
+          part, new MissingPart("no response within " + WAIT_MAX.toSeconds() + " s", false));
     } catch (ExecutionException e) {
       if (!(e.getCause() instanceof IOException failure)) {
         throw new IllegalStateException(e.getCause());
       }
-      missing.put(part, String.valueOf(failure.getMessage()));
+      boolean isDenied =
+          failure instanceof ErrorCodeException refused
+              && refused.errorCode() == ErrorCode.NOT_GRANTED;
+      missing.put(part, new MissingPart(String.valueOf(failure.getMessage()), isDenied));
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       InterruptPolicy.FAIL.interrupted(e);
@@ -150,10 +161,17 @@ public final class OverviewCollector {
     return new FileSystems(all, started);
   }
 
-  private MountSet mounts() throws IOException {
-    return MountSet.of(
-        call(CoordinateRequest.newBuilder().setListClients(ListFsRequest.getDefaultInstance()))
-            .getClientsList());
+  /** A new leader knows no troubles, so this waits until every mount has had time to report. */
+  private CoordinateReply mounts() throws IOException {
+    for (int attempt = 1; ; attempt++) {
+      CoordinateReply reply =
+          call(CoordinateRequest.newBuilder().setListClients(ListFsRequest.getDefaultInstance()));
+      if (attempt > FIRST_HEARTBEAT_SECONDS_MAX
+          || reply.getClientsList().stream().allMatch(Client::hasCaller)) {
+        return reply;
+      }
+      client.scheduler().pause(Duration.ofSeconds(1));
+    }
   }
 
   private List<SharedCache> sharedCaches() throws IOException {

@@ -2,10 +2,13 @@ package io.curvefs.admin.status;
 
 import io.curvefs.admin.cache.MemcachedProbe.ProbeResult;
 import io.curvefs.admin.cluster.ClusterHealthReport;
+import io.curvefs.admin.status.ClusterOverview.MissingPart;
 import io.curvefs.admin.status.ClusterOverview.SharedCache;
+import io.curvefs.admin.status.FileSystemDetails.LostData;
 import io.curvefs.admin.support.BackupStatusReport;
 import io.curvefs.admin.support.DurationFormat;
 import io.curvefs.admin.volume.PoolSetUsage;
+import io.curvefs.client.text.ByteSize;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.QuotaTotals;
 import io.curvefs.proto.BackupStatus;
@@ -14,6 +17,7 @@ import io.curvefs.proto.FileSystemStatus;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -40,13 +44,13 @@ public final class StatusFindings {
     ClusterHealthReport health = new ClusterHealthReport(overview.cluster(), overview.time());
     problems = new ArrayList<>(health.problems());
     notes = new ArrayList<>(health.notes());
-    checkStores(overview.knownMounts());
+    problems.addAll(MountFindings.problems(overview.knownMounts()));
+    notes.addAll(MountFindings.notes(overview.knownMounts(), overview.vanishedMounts()));
     overview
         .cluster()
         .fileSystems()
         .forEach(one -> LifecycleRuleProblem.of(one).ifPresent(problems::add));
     overview.details().forEach(this::checkJournals);
-    checkMounts(overview.knownMounts().silent());
     checkClocks(overview.knownMounts());
     overview.details().forEach(this::checkSpace);
     overview.sharedCaches().forEach(this::checkSharedCache);
@@ -83,46 +87,22 @@ public final class StatusFindings {
     return String.format(Locale.ROOT, "%,d %s%s", number, noun, number == 1 ? "" : "s");
   }
 
-  private void checkStores(MountSet mounts) {
-    MountSet cutOff = mounts.where(mount -> mount.getCaches().getStoreOutageSeconds() > 0);
-    if (cutOff.size() > 0) {
-      problems.add(
-          "the object store does not respond to %s of %s on %s, whose programs wait: check the store and the network to it"
-              .formatted(
-                  counted(cutOff.size(), "mount"),
-                  someOf(
-                      cutOff.mounts().stream()
-                          .map(mount -> "'" + mount.getFileSystem() + "'")
-                          .distinct()
-                          .toList()),
-                  someOf(cutOff.byHost().keySet())));
-    }
-  }
-
   private void checkJournals(String name, FileSystemDetails details) {
     if (!details.lostFiles().isEmpty()) {
+      LostData lost = details.lostFiles().values().stream().reduce(LostData::plus).orElseThrow();
       problems.add(
-          ("'%s' lacks the write-back data of %s, whose journal is not mounted on %s: mount it there"
+          ("'%s' lacks the write-back data of %s%s, whose journal is not mounted on %s: mount it there"
                   + " again, or if the host is lost, run 'curvefs writeback status DIR' for the files"
                   + " and the next step")
               .formatted(
                   name,
-                  counted(
-                      details.lostFiles().values().stream().mapToLong(Long::longValue).sum(),
-                      "file"),
+                  counted(lost.files(), "file"),
+                  lost.bytes() == 0 ? "" : " (at least " + ByteSize.text(lost.bytes()) + ")",
                   someOf(details.lostFiles().keySet())));
     } else if (details.usage().pendingAge().compareTo(PENDING_AGE_MAX) > 0) {
       problems.add(
           "write-back data of '%s' has waited %s for its upload: 'curvefs writeback status DIR' shows the files and their hosts"
               .formatted(name, DurationFormat.approximate(details.usage().pendingAge())));
-    }
-  }
-
-  private void checkMounts(MountSet silent) {
-    if (silent.size() > 0) {
-      problems.add(
-          "the heartbeats of %s on %s have stopped: check the host and its network"
-              .formatted(counted(silent.size(), "mount"), someOf(silent.byHost().keySet())));
     }
   }
 
@@ -221,16 +201,23 @@ public final class StatusFindings {
     }
   }
 
-  private void checkMissing(Map<String, String> missing) {
-    if (!missing.isEmpty()) {
-      problems.add(
-          "cannot show %s (%s): %s"
-              .formatted(
-                  someOf(missing.keySet()),
-                  missing.values().iterator().next(),
-                  problems.isEmpty()
-                      ? "try again with an admin token, and see 'curvefs cluster'"
-                      : "fix the other problems first"));
+  private void checkMissing(Map<String, MissingPart> missing) {
+    boolean hasOtherProblems = !problems.isEmpty();
+    for (boolean isDenied : List.of(false, true)) {
+      Map<String, MissingPart> parts = new LinkedHashMap<>(missing);
+      parts.values().removeIf(part -> part.isDenied() != isDenied);
+      if (!parts.isEmpty()) {
+        problems.add(
+            "cannot show %s (%s): %s"
+                .formatted(
+                    someOf(parts.keySet()),
+                    parts.values().iterator().next().reason(),
+                    isDenied
+                        ? "try again with an admin token"
+                        : hasOtherProblems
+                            ? "fix the other problems first"
+                            : "try again in a few seconds, and see 'curvefs cluster'"));
+      }
     }
   }
 }

@@ -12,8 +12,11 @@ import io.curvefs.admin.volume.PoolSetUsage;
 import io.curvefs.proto.Client;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.GroupBalance;
+import io.curvefs.proto.MountTrouble;
+import io.curvefs.proto.VanishedMount;
 import io.curvefs.slice.FormatHold;
 import java.time.temporal.ChronoUnit;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -37,7 +40,7 @@ public final class StatusJson {
                         part ->
                             new JsonObject()
                                 .with("part", part.getKey())
-                                .with("reason", part.getValue()))
+                                .with("reason", part.getValue().reason()))
                     .toList())
             .with("metaservers", ClusterStatusFormatter.toJson(cluster.servers(), List.of()))
             .with(
@@ -57,10 +60,39 @@ public final class StatusJson {
     if (mounts != null) {
       json.with("mounts", mounts(new JsonObject(), mounts))
           .with("versions", mountsBy("version", mounts.byVersion()))
-          .with("hosts", mountsBy("host", mounts.byHost()));
+          .with("hosts", mountsBy("host", mounts.byHost()))
+          .with("troubles", troubles(mounts))
+          .with(
+              "vanished_mounts",
+              overview.vanishedMounts().stream().map(StatusJson::vanished).toList());
     }
     JobRankingReport jobs = overview.jobs();
     return jobs == null ? json : json.with("top", jobs.toJson());
+  }
+
+  private static List<JsonObject> troubles(MountSet mounts) {
+    List<JsonObject> all = new ArrayList<>();
+    for (Client mount : mounts.mounts()) {
+      for (MountTrouble trouble : mount.getTroubles().getTroublesList()) {
+        all.add(
+            new JsonObject()
+                .with("host", mount.getSession().getHost())
+                .with("mount_point", mount.getSession().getMountPoint())
+                .with("file_system", mount.getFileSystem())
+                .with("kind", trouble.getKind().name().toLowerCase(Locale.ROOT))
+                .with("cause", trouble.getCause())
+                .with("age_seconds", trouble.getAgeSeconds()));
+      }
+    }
+    return all;
+  }
+
+  private static JsonObject vanished(VanishedMount mount) {
+    return new JsonObject()
+        .with("host", mount.getHost())
+        .with("mount_point", mount.getMountPoint())
+        .with("file_system", mount.getFileSystem())
+        .with("age_seconds", mount.getAgeSeconds());
   }
 
   private static JsonObject group(GroupBalance group) {
@@ -104,7 +136,8 @@ public final class StatusJson {
                         new JsonObject()
                             .with("host", journal.getKey().host())
                             .with("mount_point", journal.getKey().mountPoint())
-                            .with("files", journal.getValue()))
+                            .with("files", journal.getValue().files())
+                            .with("bytes", journal.getValue().bytes()))
                 .toList());
   }
 
@@ -124,6 +157,7 @@ public final class StatusJson {
   private static JsonObject mounts(JsonObject json, MountSet mounts) {
     return json.with("mounts", mounts.size())
         .with("mounts_silent", mounts.silent().size())
+        .with("mounts_troubled", mounts.troubled().size())
         .with("mounts_reporting_caches", mounts.where(Client::hasCaches).size())
         .with("clock_offset_seconds", (double) mounts.clockOffsetMillis() / 1000)
         .with("staged_bytes", mounts.pendingBytes())

@@ -30,8 +30,6 @@ import io.curvefs.runtime.rpc.RpcTransport;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.io.InterruptedIOException;
-import java.net.InetAddress;
-import java.net.UnknownHostException;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -272,13 +270,5 @@ public final class AdminClient implements AutoCloseable {
   public void close() {
     timer.shutdownNow();
     rpc.close();
-  }
-
-  public static String hostName() {
-    try {
-      return InetAddress.getLocalHost().getHostName();
-    } catch (UnknownHostException e) {
-      return "unknown";
-    }
   }
 }

@@ -29,6 +29,8 @@ import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** What is said of clusters with groups 1 and 2 on servers 1, 2 and 3. */
 class ClusterHealthReportTest {
@@ -59,6 +61,7 @@ class ClusterHealthReportTest {
         groups,
         true,
         behind,
+        Duration.ZERO,
         free,
         null,
         CONNECTED,
@@ -81,6 +84,7 @@ class ClusterHealthReportTest {
             3,
             true,
             0,
+            Duration.ZERO,
             70 * GIB,
             ServerBalance.newBuilder().setServer(id).setHeartbeatAgeMillis(500).build(),
             CONNECTED,
@@ -99,6 +103,7 @@ class ClusterHealthReportTest {
             groups,
             false,
             0,
+            Duration.ZERO,
             null,
             told.setServer(id).build(),
             CONNECTED,
@@ -126,6 +131,10 @@ class ClusterHealthReportTest {
   }
 
   private void third(PeerConnectivity links, long silentMillis) {
+    third(links, silentMillis, Duration.ZERO);
+  }
+
+  private void third(PeerConnectivity links, long silentMillis, Duration logWriteAge) {
     up(1, 0, 1);
     up(2, 2);
     servers.add(
@@ -137,6 +146,7 @@ class ClusterHealthReportTest {
             3,
             true,
             0,
+            logWriteAge,
             70 * GIB,
             silent(silentMillis).build(),
             links,
@@ -534,6 +544,7 @@ class ClusterHealthReportTest {
         3,
         true,
         0,
+        Duration.ZERO,
         null,
         null,
         CONNECTED,
@@ -551,5 +562,13 @@ class ClusterHealthReportTest {
     balance.getInProgressBuilder(0).setProblem("no space left");
 
     assertThat(lines().get(0)).startsWith("the split of group 2").contains("no space left");
+  }
+
+  @ParameterizedTest
+  @CsvSource({"30, healthy", "31, the disk of server 3 has not completed a write for 31s"})
+  void a_follower_whose_log_write_hangs_is_not_healthy(long seconds, String verdict) {
+    third(CONNECTED, 500, Duration.ofSeconds(seconds));
+
+    assertThat(lines()).singleElement().asString().startsWith(verdict);
   }
 }

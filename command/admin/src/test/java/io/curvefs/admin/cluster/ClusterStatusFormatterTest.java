@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.admin.cluster.ReportedClusterStatus.MetaserverStatus;
 import io.curvefs.proto.ServerBalance;
 import io.curvefs.runtime.rpc.HostPort;
+import java.time.Duration;
 import java.util.List;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
@@ -20,6 +21,7 @@ class ClusterStatusFormatterTest {
         4,
         answers,
         7,
+        Duration.ZERO,
         answers ? 3.0 * (1L << 30) : null,
         told,
         new ReportedClusterStatus.PeerConnectivity(Set.of(), Set.of(), false),

@@ -119,7 +119,7 @@ final class TimeCharts {
   private String figure(
       String title, String detail, List<ServiceTier> tiers, ChartAxis axis, String paths) {
     String legend = tiers.stream().map(TimeCharts::legendEntry).collect(joining(" "));
-    return new TimeChart(time, axis).figure(title, detail, legend, paths);
+    return new TimeChart(time, "time since the start", axis).figure(title, detail, legend, paths);
   }
 
   private List<Interval> withRequests(ServiceTier tier) {

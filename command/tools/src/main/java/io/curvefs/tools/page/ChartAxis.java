@@ -2,11 +2,16 @@ package io.curvefs.tools.page;
 
 import java.math.BigDecimal;
 import java.math.MathContext;
+import java.time.Instant;
+import java.time.ZoneOffset;
+import java.time.format.DateTimeFormatter;
 import java.util.List;
+import java.util.Locale;
 import java.util.function.DoubleFunction;
 import java.util.function.DoubleUnaryOperator;
 import java.util.stream.DoubleStream;
 import java.util.stream.IntStream;
+import java.util.stream.LongStream;
 
 /**
  * An axis with round ticks.
@@ -32,6 +37,10 @@ public record ChartAxis(
           new Unit(1, " s"), new Unit(60, " min"), new Unit(3600, " h"), new Unit(86_400, " d"));
   private static final List<Unit> LATENCIES =
       List.of(new Unit(1e-6, " µs"), new Unit(1e-3, " ms"), new Unit(1, " s"));
+
+  private static final long DAY_SECONDS = 86_400;
+  private static final List<Long> CLOCK_STEP_SECONDS =
+      List.of(10L, 30L, 60L, 120L, 300L, 600L, 1800L, 3600L, 7200L, 21_600L, 43_200L);
 
   private record Unit(double size, String suffix) {
     static Unit largestIn(double value, List<Unit> units) {
@@ -66,6 +75,26 @@ public record ChartAxis(
     Unit unit = Unit.largestIn(seconds / 3, TIMES);
     double step = unit.step(seconds);
     return linear(seconds, step, (int) (seconds / step), unit);
+  }
+
+  /** Returns an axis of seconds since 1970, with ticks at round times or dates in UTC. */
+  public static ChartAxis clock(long first, long last) {
+    long least = (last - first) / STEPS_MAX + 1;
+    long step =
+        CLOCK_STEP_SECONDS.stream()
+            .filter(seconds -> seconds >= least)
+            .findFirst()
+            .orElse((least + DAY_SECONDS - 1) / DAY_SECONDS * DAY_SECONDS);
+    DateTimeFormatter format =
+        DateTimeFormatter.ofPattern(
+                step < 60 ? "HH:mm:ss" : step < DAY_SECONDS ? "HH:mm" : "MMM d", Locale.ENGLISH)
+            .withZone(ZoneOffset.UTC);
+    return new ChartAxis(
+        LongStream.rangeClosed((first + step - 1) / step, last / step)
+            .mapToObj(n -> (double) (n * step))
+            .toList(),
+        seconds -> format.format(Instant.ofEpochSecond((long) seconds)),
+        seconds -> (seconds - (double) first) / (double) (last - first));
   }
 
   /** Returns a logarithmic axis, because the tiers differ by orders of magnitude. */

@@ -2,34 +2,52 @@ package io.curvefs.tools.page;
 
 import static java.util.stream.Collectors.joining;
 
+import io.curvefs.runtime.io.Checksums;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
+import java.util.Base64;
 import java.util.Objects;
 import java.util.stream.Stream;
 
 /**
- * Builds an HTML page that runs no script and loads nothing. Titles are text, and all other
- * arguments are HTML. The caller passes every name through {@link #escape}, and places none in an
- * attribute.
+ * Builds an HTML page that loads nothing from elsewhere, and runs only the script that it is given.
+ * Titles are text, and all other arguments are HTML. The caller passes every name through {@link
+ * #escape}, and places none in an attribute.
  */
 public final class HtmlPage {
   private HtmlPage() {}
 
   /** Returns the whole page, with the given additional elements in its head. */
   public static String document(String title, String head, String header, String main) {
+    return document(title, head, header, main, "");
+  }
+
+  /** Returns a page with a script, which may fetch from the page's own server. */
+  public static String document(
+      String title, String head, String header, String main, String script) {
+    String hash =
+        Base64.getEncoder()
+            .encodeToString(Checksums.sha256(script.getBytes(StandardCharsets.UTF_8)));
     return """
         <!DOCTYPE html>
         <html lang="en"><head><meta charset="utf-8">
         <meta http-equiv="Content-Security-Policy"
-          content="default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'">
+          content="default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'%s">
         <meta name="viewport" content="width=device-width, initial-scale=1">
         <title>%s</title>
         %s%s</head>
-        <body>%s<main>%s</main></body></html>
+        <body>%s<main>%s</main>%s</body></html>
         """
-        .formatted(escape(title), style(HtmlPage.class, "page.css"), head, header, main);
+        .formatted(
+            script.isEmpty() ? "" : "; script-src 'sha256-" + hash + "'; connect-src 'self'",
+            escape(title),
+            style(HtmlPage.class, "page.css"),
+            head,
+            header,
+            main,
+            script.isEmpty() ? "" : "<script>" + script + "</script>");
   }
 
   public static String section(String title, String html) {
@@ -71,8 +89,13 @@ public final class HtmlPage {
 
   /** Returns a style element with a resource from the package of a class. */
   public static String style(Class<?> owner, String name) {
+    return "<style>" + resource(owner, name) + "</style>";
+  }
+
+  /** Returns a text resource from the package of a class. */
+  public static String resource(Class<?> owner, String name) {
     try (InputStream in = Objects.requireNonNull(owner.getResourceAsStream(name), name)) {
-      return "<style>" + new String(in.readAllBytes(), StandardCharsets.UTF_8) + "</style>";
+      return new String(in.readAllBytes(), StandardCharsets.UTF_8);
     } catch (IOException e) {
       throw new UncheckedIOException(e);
     }

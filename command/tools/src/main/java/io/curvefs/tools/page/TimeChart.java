@@ -6,7 +6,7 @@ import java.util.Locale;
  * The frame of an SVG chart of values over time. Coordinates are percentages, so that a chart fills
  * any width while its text keeps its size. No argument is escaped.
  */
-public record TimeChart(ChartAxis time, ChartAxis axis) {
+public record TimeChart(ChartAxis time, String timeTitle, ChartAxis axis) {
   /** Returns a path of the kind "area" or "line". Its name is also the CSS class of its colour. */
   public static String path(String kind, String name, CharSequence data) {
     return "<path class=\"%s %s\" d=\"%s\"><title>%s</title></path>\n"
@@ -38,9 +38,9 @@ public record TimeChart(ChartAxis time, ChartAxis axis) {
     return """
         <figure><figcaption><h3>%s <small>%s</small></h3><div>%s</div></figcaption>
         <div class="plot"><svg role="img" aria-label="%s" width="100%%" height="160">
-        %s<text x="50%%" y="100%%" dy="38">time since the start</text>
+        %s<text x="50%%" y="100%%" dy="38">%s</text>
         <svg viewBox="0 0 100 100" preserveAspectRatio="none">%s</svg></svg></div></figure>
         """
-        .formatted(title, detail, legend, title, grid, paths);
+        .formatted(title, detail, legend, title, grid, timeTitle, paths);
   }
 }

@@ -6,6 +6,7 @@ import io.curvefs.proto.JobRates;
 import io.curvefs.tools.page.ChartAxis;
 import io.curvefs.tools.page.TimeChart;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
@@ -34,8 +35,12 @@ public final class ActivityHistory {
   private long offered;
   private int stride = 1;
 
-  /** Records the rates at a time since the start, which must not decrease. */
-  public void add(Duration elapsed, JobRates rates) {
+  /** Records the rates at a time. It is ignored while the clock has been set back. */
+  public void add(Instant time, JobRates rates) {
+    double seconds = (double) time.toEpochMilli() / 1000;
+    if (!samples.isEmpty() && seconds < samples.get(samples.size() - 1).seconds()) {
+      return;
+    }
     if (samples.size() == SAMPLES_MAX) {
       List<Sample> kept =
           IntStream.range(0, SAMPLES_MAX / 2).mapToObj(i -> samples.get(2 * i)).toList();
@@ -44,7 +49,7 @@ public final class ActivityHistory {
       stride *= 2;
     }
     if (offered++ % stride == 0) {
-      samples.add(new Sample((double) elapsed.toMillis() / 1000, rates));
+      samples.add(new Sample(seconds, rates));
     }
   }
 
@@ -73,8 +78,10 @@ public final class ActivityHistory {
             .flatMapToDouble(line -> samples.stream().map(Sample::rates).mapToDouble(line.value()))
             .max()
             .orElseThrow();
-    double end = Math.max(samples.get(samples.size() - 1).seconds(), (double) GAP_MIN.toSeconds());
-    TimeChart chart = new TimeChart(ChartAxis.elapsed(end), axisUpTo.apply(max));
+    long first = (long) samples.get(0).seconds();
+    long last = (long) Math.ceil(samples.get(samples.size() - 1).seconds());
+    ChartAxis time = ChartAxis.clock(first, Math.max(last, first + GAP_MIN.toSeconds()));
+    TimeChart chart = new TimeChart(time, "UTC", axisUpTo.apply(max));
     return chart.figure(
         title,
         "",

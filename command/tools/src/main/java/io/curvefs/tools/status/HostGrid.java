@@ -35,6 +35,7 @@ final class HostGrid {
   /** The state of a host; the first that applies is shown. */
   private enum HostState {
     LOST("bad", "write-back journal not mounted"),
+    TROUBLED("bad", "calls fail or stall, or the store is unusable"),
     SILENT("silent", "no heartbeat"),
     WARMUP_FAILED("behind", "a warmup has failed"),
     UPLOADING("leader", "uploading write-back data"),
@@ -53,12 +54,27 @@ final class HostGrid {
     HostState state() {
       if (isLost) {
         return HostState.LOST;
+      } else if (mounts.troubled().size() > 0) {
+        return HostState.TROUBLED;
       } else if (mounts.silent().size() > 0) {
         return HostState.SILENT;
       } else if (mounts.failedWarmups() > 0) {
         return HostState.WARMUP_FAILED;
       }
       return mounts.pendingBytes() > 0 ? HostState.UPLOADING : HostState.RUNNING;
+    }
+
+    /** Returns the state, with the mount points that are in it. */
+    String stateText() {
+      MountSet affected =
+          switch (state()) {
+            case TROUBLED -> mounts.troubled();
+            case SILENT -> mounts.silent();
+            default -> new MountSet(List.of());
+          };
+      List<String> places =
+          affected.mounts().stream().map(mount -> mount.getSession().getMountPoint()).toList();
+      return state().text + (places.isEmpty() ? "" : ": " + StatusFindings.someOf(places));
     }
 
     boolean needsAttention() {
@@ -132,7 +148,7 @@ final class HostGrid {
         .formatted(
             host.state().style,
             escape(host.name()),
-            host.state().text,
+            escape(host.stateText()),
             host.details(),
             100 - percent,
             percent);
@@ -146,7 +162,7 @@ final class HostGrid {
                     .formatted(
                         square(host),
                         escape(host.name()),
-                        host.needsAttention() ? host.state().text : host.details()))
+                        host.needsAttention() ? escape(host.stateText()) : host.details()))
         .collect(joining("", "<div class=\"cards\">", "</div>"));
   }
 }

@@ -16,16 +16,15 @@ import org.jspecify.annotations.Nullable;
 public final class StatusPage {
   private static final int ROWS_MAX = 50;
 
-  /** Has no URL, so that a browser reloads the page and keeps its scroll position. */
-  private static final String RELOAD =
-      "<meta http-equiv=\"refresh\" content=\"%d\">".formatted(StatusServer.INTERVAL.toSeconds());
+  /** The script writes the age of outdated figures here. */
+  private static final String STALE_BANNER = "<p id=\"stale\" role=\"status\"></p>";
 
   private StatusPage() {}
 
   /**
    * Returns the page.
    *
-   * @param history null for a file; otherwise the page has plots, and reloads itself
+   * @param history null for a file; otherwise the page has plots, and renews itself in place
    */
   public static String render(
       ClusterOverview overview, StatusFindings findings, @Nullable ActivityHistory history) {
@@ -38,9 +37,10 @@ public final class StatusPage {
             + sections.stream().skip(1).map(StatusPage::section).collect(joining());
     return HtmlPage.document(
         "curvefs status: " + StatusText.verdict(findings),
-        HtmlPage.style(StatusPage.class, "status.css") + (history == null ? "" : RELOAD),
-        header(overview, findings),
-        main);
+        HtmlPage.style(StatusPage.class, "status.css"),
+        (history == null ? "" : STALE_BANNER) + header(overview, findings),
+        main,
+        history == null ? "" : HtmlPage.resource(StatusPage.class, "status.js"));
   }
 
   private static String header(ClusterOverview overview, StatusFindings findings) {
@@ -53,7 +53,7 @@ public final class StatusPage {
             findings.problems().isEmpty() ? "good" : "bad",
             StatusText.verdict(findings),
             findings.problems().stream()
-                .map(problem -> "<p class=\"problem\">" + withCommands(problem) + "</p>\n")
+                .map(problem -> "<p class=\"problem\">" + withCommands(problem) + "</p>")
                 .collect(joining()),
             notes(findings.notes()));
   }
@@ -64,7 +64,7 @@ public final class StatusPage {
 
   private static String notes(List<String> lines) {
     return lines.stream()
-        .map(line -> "<p class=\"note\">" + withCommands(line) + "</p>\n")
+        .map(line -> "<p class=\"note\">" + withCommands(line) + "</p>")
         .collect(joining());
   }
 

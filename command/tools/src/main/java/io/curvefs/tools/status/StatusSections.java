@@ -253,7 +253,8 @@ final class StatusSections {
                     Cell.count(ranking.getJobsCount() + ranking.getJobsOmitted()).text(),
                     ByteSize.text(total.getCacheReadBytes() + total.getStoreReadBytes()),
                     ByteSize.text(total.getWrittenBytes())),
-        List.of("JOB", "USER", "FILE SYSTEM", "HOSTS", "REQUESTS/S", "READ/S", "WRITTEN/S"),
+        List.of(
+            "JOB", "USER", "FILE SYSTEM", "HOSTS", "BUSIEST", "REQUESTS/S", "READ/S", "WRITTEN/S"),
         ranking.getJobsList().stream().map(job -> jobRow(report, job)).toList(),
         "curvefs top",
         List.of());
@@ -266,6 +267,7 @@ final class StatusSections {
         Cell.name(report.userOf(job)),
         Cell.name(job.getFileSystem()),
         Cell.count(job.getHosts()),
+        Cell.name(job.getBusiestHost()),
         Cell.count(rates.getRequests()),
         Cell.bytes(rates.getCacheReadBytes() + rates.getStoreReadBytes()),
         Cell.bytes(rates.getWrittenBytes()));

@@ -2,9 +2,9 @@ package io.curvefs.tools.status;
 
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
-import io.curvefs.admin.support.AdminClient;
 import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.cli.parallel.WorkerPool.InterruptPolicy;
+import io.curvefs.runtime.io.LocalHostName;
 import io.curvefs.runtime.metrics.HttpListeners;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.time.Scheduler;
@@ -35,7 +35,7 @@ public final class StatusServer implements AutoCloseable {
 
   private final HttpServer server;
   private final String listenHost;
-  private final String ownName = AdminClient.hostName();
+  private final String ownName = LocalHostName.get();
   private final String path;
   private final WorkerPool threads =
       new WorkerPool(Scheduler.SYSTEM, "status-page", THREADS, InterruptPolicy.FAIL);

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.admin.cluster.JobRankingReport;
 import io.curvefs.admin.cluster.ReportedClusterStatus;
 import io.curvefs.admin.status.ClusterOverview;
+import io.curvefs.admin.status.ClusterOverview.MissingPart;
 import io.curvefs.admin.status.FileSystemDetails;
 import io.curvefs.admin.status.MountSet;
 import io.curvefs.admin.status.MountSet.CacheUsage;
@@ -21,6 +22,9 @@ import io.curvefs.proto.JobLoad;
 import io.curvefs.proto.JobRanking;
 import io.curvefs.proto.JobRates;
 import io.curvefs.proto.MountCacheReport;
+import io.curvefs.proto.MountTrouble;
+import io.curvefs.proto.MountTrouble.Kind;
+import io.curvefs.proto.MountTroubles;
 import io.curvefs.proto.MountWorker;
 import io.curvefs.proto.Quota;
 import io.curvefs.proto.QuotaUse;
@@ -29,7 +33,7 @@ import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.Timestamp;
-import java.time.Duration;
+import io.curvefs.proto.VanishedMount;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
@@ -46,7 +50,8 @@ class StatusReportTest {
   private final List<Client> clients = new ArrayList<>();
   private final List<FileSystemStatus> fileSystems = new ArrayList<>();
   private final Map<String, FileSystemDetails> details = new TreeMap<>();
-  private final Map<String, String> missing = new TreeMap<>();
+  private final Map<String, MissingPart> missing = new TreeMap<>();
+  private final List<VanishedMount> vanished = new ArrayList<>();
   private final JobRanking.Builder jobs = JobRanking.newBuilder();
 
   private static Client.Builder mount(String host, String mountPoint, long diskId) {
@@ -91,6 +96,7 @@ class StatusReportTest {
             null),
         details,
         MountSet.of(clients),
+        vanished,
         List.of(),
         new JobRankingReport(jobs.build(), Map.of()),
         missing);
@@ -104,7 +110,11 @@ class StatusReportTest {
   void a_thousand_hosts_with_hostile_names_fit_on_one_screen_and_stay_text() {
     String name = "</title><img src=x>\u001b[2J\n" + "long".repeat(40);
     for (int i = 0; i < 1000; i++) {
-      clients.add(mount(name + i, "/mnt", 1).setHeartbeatAgeMillis(i < 100 ? 15_000 : 0).build());
+      clients.add(
+          mount(name + i, "/mnt", 1)
+              .setHeartbeatAgeMillis(i < 100 ? 15_000 : 0)
+              .setStagedBytes(i < 100 ? 1 : 0)
+              .build());
       addFileSystem(name + i, BackupStatus.newBuilder().setIntervalSeconds(3600));
       jobs.addJobs(
           RankedJob.newBuilder().setFileSystem(name).setLoad(JobLoad.newBuilder().setJob(name)));
@@ -196,7 +206,7 @@ class StatusReportTest {
   @Test
   void a_part_that_does_not_respond_is_named_and_the_rest_is_shown() {
     addFileSystem("train", BackupStatus.newBuilder().setIntervalSeconds(3600));
-    missing.put("the shared caches", "no response within 10 s");
+    missing.put("the shared caches", new MissingPart("no response within 10 s", false));
 
     assertThat(StatusText.render(overview(), new StatusFindings(overview())))
         .contains("cannot show the shared caches (no response", "1023.0 GiB");
@@ -206,10 +216,10 @@ class StatusReportTest {
   void the_plots_of_a_month_begin_at_the_start_and_stay_small() {
     ActivityHistory history = new ActivityHistory();
     for (int second = 0; second < 31 * 86_400; second += 5) {
-      history.add(Duration.ofSeconds(second), JobRates.getDefaultInstance());
+      history.add(Instant.ofEpochSecond(second), JobRates.getDefaultInstance());
     }
 
-    assertThat(history.charts()).contains("30 d", "d=\"M0.00 ").hasSizeLessThan(100_000);
+    assertThat(history.charts()).contains(">Jan 29<", "d=\"M0.00 ").hasSizeLessThan(100_000);
     assertThat(history.charts().split("h0", -1)).as("five lines without gaps").hasSize(6);
   }
 
@@ -229,5 +239,104 @@ class StatusReportTest {
     assertThat(findings.problems()).noneMatch(problem -> problem.contains("clock"));
     assertThat(StatusJson.of(overview(), findings).toString())
         .containsPattern("host=slow[^}]*clock_offset_seconds=-59.99");
+  }
+
+  private static MountTroubles trouble(Kind kind, String cause, long age) {
+    return MountTroubles.newBuilder()
+        .addTroubles(
+            MountTrouble.newBuilder()
+                .setKind(kind)
+                .setCause(cause)
+                .setAgeSeconds(age)
+                .setWaitSeconds(45))
+        .build();
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "FAILED_CALLS, 59, 1, 'calls failed on gpu1:/train, last 59s ago: why'",
+    "FAILED_CALLS, 60, 0, 'earlier, calls failed on gpu1:/train, last 60s ago: why'",
+    "STALLED_CALLS, 0, 1, 'calls stalled for 45s on gpu1:/train, last 0s ago: why'",
+    "STALLED_CALLS, 60, 0, 'earlier, calls stalled for 45s on gpu1:/train, last 60s ago: why'",
+    "UNUSABLE_STORE, 0, 1, 'the object store is unusable for gpu1:/train: why'",
+    "KIND_UNSPECIFIED, 0, 1, 'there is trouble on gpu1:/train: why'"
+  })
+  void a_trouble_is_a_problem_for_a_minute_and_then_a_note(
+      Kind kind, long age, int problems, String line) {
+    clients.add(mount("gpu1", "/train", 1).setTroubles(trouble(kind, "why", age)).build());
+    clients.add(mount("gpu1", "/home", 1).build());
+    StatusFindings findings = new StatusFindings(overview());
+
+    assertThat(findings.problems()).hasSize(problems);
+    assertThat(problems == 0 ? findings.notes() : findings.problems()).containsExactly(line);
+    assertThat(StatusPage.render(overview(), findings, null).contains("class=\"host bad\""))
+        .isEqualTo(problems > 0);
+  }
+
+  @Test
+  void a_thousand_mounts_with_one_cause_share_a_line_and_hide_no_other_cause() {
+    for (int i = 0; i < 1000; i++) {
+      String cause = "reading 'data/%x' failed (request id 4F%dAB): check the keys".formatted(i, i);
+      clients.add(
+          mount("gpu" + i, "/mnt", 1).setTroubles(trouble(Kind.FAILED_CALLS, cause, 0)).build());
+    }
+    clients.add(
+        mount("cpu", "/mnt", 1)
+            .setTroubles(trouble(Kind.FAILED_CALLS, "set the clock", 0))
+            .build());
+
+    assertThat(problems()).hasSize(2);
+    assertThat(problems().get(0)).contains("and 997 more", "; on gpu0: reading 'data/0' failed");
+    assertThat(problems().get(1)).contains("cpu:/mnt", "set the clock");
+  }
+
+  @Test
+  void a_silent_or_vanished_mount_is_named_but_is_a_problem_only_with_pending_data() {
+    clients.add(mount("gpu1", "/home", 1).build());
+    clients.add(mount("gpu1", "/train", 1).setHeartbeatAgeMillis(15_000).build());
+    vanished.add(
+        VanishedMount.newBuilder()
+            .setHost("gpu2")
+            .setMountPoint("/mnt")
+            .setAgeSeconds(7200)
+            .build());
+    StatusFindings findings = new StatusFindings(overview());
+
+    assertThat(StatusText.render(overview(), findings))
+        .startsWith("Healthy")
+        .contains("the heartbeats of gpu1:/train have stopped", "gpu2:/mnt (2h ago)");
+    assertThat(StatusPage.render(overview(), findings, null)).contains("no heartbeat: /train<");
+
+    clients.add(
+        mount("gpu3", "/train", 1).setHeartbeatAgeMillis(15_000).setStagedBytes(GIB).build());
+    assertThat(problems()).singleElement().asString().contains("of gpu3:/train have", "1.0 GiB");
+  }
+
+  @ParameterizedTest
+  @CsvSource({"true, try again with an admin token", "false, try again in a few seconds"})
+  void an_admin_token_is_advised_only_if_the_token_was_refused(boolean isDenied, String advice) {
+    missing.put("the jobs", new MissingPart("why", isDenied));
+
+    assertThat(problems()).singleElement().asString().contains(advice);
+    assertThat(problems().get(0).contains("token")).isEqualTo(isDenied);
+  }
+
+  @Test
+  void a_job_has_its_busiest_host() {
+    jobs.addJobs(RankedJob.newBuilder().setHosts(8).setBusiestHost("gpu7"));
+
+    assertThat(StatusText.render(overview(), new StatusFindings(overview())))
+        .contains("BUSIEST", "gpu7");
+  }
+
+  @ParameterizedTest
+  @CsvSource({"0, 12:00:30", "600, 12:05", "86400, 18:00"})
+  void the_plots_have_round_clock_times(long seconds, String label) {
+    ActivityHistory history = new ActivityHistory();
+    Instant start = Instant.parse("2027-01-06T12:00:07Z");
+    history.add(start, JobRates.getDefaultInstance());
+    history.add(start.plusSeconds(seconds), JobRates.getDefaultInstance());
+
+    assertThat(history.charts()).contains(">" + label + "<", ">UTC<");
   }
 }

@@ -65,6 +65,9 @@ public final class DirtyMemoryLimiter {
   @GuardedBy("this")
   private ErrorCode stallErrorCode = ErrorCode.EIO;
 
+  @GuardedBy("this")
+  private String stallCause = "";
+
   /** The writers with dirty data, least recently written first. */
   @GuardedBy("this")
   private final Set<DirtyFile> writers = new LinkedHashSet<>();
@@ -197,9 +200,10 @@ public final class DirtyMemoryLimiter {
   private void awaitChange(long deadline, long stallsBefore) throws ErrorCodeException {
     long left = deadline - nanoTime.getAsLong();
     if (left <= 0 || stalls != stallsBefore) {
-      throw new ErrorCodeException(
+      throw ErrorCodeException.forAdmin(
           stalls != stallsBefore ? stallErrorCode : ErrorCode.EIO,
-          "the write buffer is full and cannot be flushed: the log has the cause");
+          "the write buffer is full and cannot be flushed: "
+              + (stalls != stallsBefore ? stallCause : "the log has the cause"));
     }
     try {
       TimeUnit.NANOSECONDS.timedWait(this, left);
@@ -232,7 +236,7 @@ public final class DirtyMemoryLimiter {
       }
     } catch (ErrorCodeException e) {
       log.warn("cannot upload dirty data yet: {}", e.getMessage());
-      failed(0, ErrorCode.EIO);
+      failed(0, e);
     }
   }
 
@@ -255,13 +259,14 @@ public final class DirtyMemoryLimiter {
    *
    * @param count the pages in flight that have failed for the first time; {@link #retried} must
    *     follow
-   * @param errorCode what those writers get
+   * @param cause decides the error that those writers get
    */
-  public synchronized void failed(int count, ErrorCode errorCode) {
+  public synchronized void failed(int count, Throwable cause) {
     pagesFailing += count;
     if (pagesFailing == pagesSending) {
       stalls++;
-      stallErrorCode = errorCode;
+      stallErrorCode = DirtyDataRetryPolicy.errorCodeOf(cause);
+      stallCause = String.valueOf(cause.getMessage());
     }
     notifyAll();
   }

@@ -235,14 +235,14 @@ public interface FileIo extends FileAttributeView {
 
   /** The error for a writer whose file has had dirty data dropped. */
   static ErrorCodeException dataDropped(InodeId inode) {
-    return new ErrorCodeException(
+    return ErrorCodeException.forUser(
         ErrorCode.EIO,
         "data written to inode " + inode + " was dropped (the log has the cause): open it again");
   }
 
   /** The error for an operation that concurrent changes of the file have interrupted too often. */
   static ErrorCodeException keepsChanging(InodeId inode) {
-    return new ErrorCodeException(
+    return ErrorCodeException.forUser(
         ErrorCode.BUSY, "inode " + inode + " keeps changing concurrently");
   }
 

@@ -67,7 +67,7 @@ class DirtyMemoryLimiterTest {
     large.sending(pagesOf96Mib);
     assertThatThrownBy(() -> large.acquire(1)).isInstanceOf(ErrorCodeException.class);
 
-    large.failed(pagesOf96Mib, ErrorCode.EIO);
+    large.failed(pagesOf96Mib, new ErrorCodeException(ErrorCode.EIO));
     assertThat(large.acquire(1)).as("failing uploads do not count").hasSize(1);
   }
 

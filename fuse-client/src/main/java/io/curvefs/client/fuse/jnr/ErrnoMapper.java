@@ -1,5 +1,6 @@
 package io.curvefs.client.fuse.jnr;
 
+import io.curvefs.client.activity.MountTroubleTracker;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import java.io.IOException;
@@ -10,15 +11,20 @@ import org.slf4j.LoggerFactory;
 final class ErrnoMapper {
   private static final Logger log = LoggerFactory.getLogger(ErrnoMapper.class);
 
-  private ErrnoMapper() {}
+  private final MountTroubleTracker troubles;
+
+  ErrnoMapper(MountTroubleTracker troubles) {
+    this.troubles = troubles;
+  }
 
   /**
    * Returns a failure's own errno if it has one. Anything else becomes EIO, and its cause is
-   * logged.
+   * logged. Every failure is offered to the tracker.
    *
    * @param operation used in the log message
    */
-  static int of(FuseCallbackTable.FuseOperation operation, Throwable failure) {
+  int of(FuseCallbackTable.FuseOperation operation, Throwable failure) {
+    troubles.onFailure(failure);
     if (failure instanceof ErrorCodeException refused) {
       if (refused.errorCode() == ErrorCode.EIO || !refused.errorCode().isErrno()) {
         log.error("{}: {}", operation, refused.getMessage());

@@ -36,9 +36,15 @@ final class FuseLockCallbacks {
   private final FuseReplies replies;
   private final InFlightFuseRequests inFlight;
   private final FuseMetrics metrics;
+  private final ErrnoMapper errnos;
 
   FuseLockCallbacks(
-      FileLocks locks, FuseReplies replies, InFlightFuseRequests inFlight, FuseMetrics metrics) {
+      FileLocks locks,
+      FuseReplies replies,
+      InFlightFuseRequests inFlight,
+      FuseMetrics metrics,
+      ErrnoMapper errnos) {
+    this.errnos = errnos;
     this.metrics = metrics;
     this.inFlight = inFlight;
     this.locks = locks;
@@ -132,7 +138,7 @@ final class FuseLockCallbacks {
           @Override
           public void failed(Exception why) {
             answered.complete(false);
-            replies.error(request, ErrnoMapper.of(place, why));
+            replies.error(request, errnos.of(place, why));
             pending.end();
           }
         };

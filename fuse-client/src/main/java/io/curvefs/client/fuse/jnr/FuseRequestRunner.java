@@ -52,10 +52,12 @@ final class FuseRequestRunner {
   private final KernelNodes nodes;
   private final FuseReplies replies;
   private final FuseMetrics metrics;
+  private final ErrnoMapper errnos;
 
   private final NameResolver paths;
 
-  FuseRequestRunner(Vfs vfs, FuseReplies replies, FuseMetrics metrics) {
+  FuseRequestRunner(Vfs vfs, FuseReplies replies, FuseMetrics metrics, ErrnoMapper errnos) {
+    this.errnos = errnos;
     this.nodes = vfs.nodes();
     this.paths = vfs.paths();
     this.replies = replies;
@@ -73,7 +75,7 @@ final class FuseRequestRunner {
       work.run();
     } catch (Throwable failure) {
       // No exception may propagate into libfuse, and every request needs a reply.
-      fail(operation, request, node, ErrnoMapper.of(operation, failure));
+      fail(operation, request, node, errnos.of(operation, failure));
     } finally {
 
       metrics.done(); // a blocking lock request is replied to later, by another thread

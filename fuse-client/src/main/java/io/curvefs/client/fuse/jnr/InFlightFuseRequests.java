@@ -1,11 +1,13 @@
 package io.curvefs.client.fuse.jnr;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.RequestScope;
 import io.curvefs.client.state.StateRecord;
 import io.curvefs.runtime.libc.NativeMemory;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -116,6 +118,9 @@ final class InFlightFuseRequests {
     /** Whether it waits for another host's upload, and a successor could repeat it. */
     private volatile boolean isIdle;
 
+    /** When it began, or last stopped being idle. */
+    private volatile long activeSince = began;
+
     /** Whether an earlier {@link #check} has seen it. */
     private boolean isSlow;
 
@@ -172,6 +177,7 @@ final class InFlightFuseRequests {
     }
 
     void setIdle(boolean idle) {
+      activeSince = nanoTime.getAsLong();
       isIdle = idle;
     }
 
@@ -341,17 +347,26 @@ final class InFlightFuseRequests {
     }
   }
 
-  /** Abandons the requests of killed callers and logs long waits. One thread calls it regularly. */
-  void check() {
+  /**
+   * Abandons the requests of killed callers and logs long waits. One thread calls it regularly.
+   *
+   * @return the longest wait of a request, without any time for a lock or another host's upload
+   */
+  @CanIgnoreReturnValue
+  Duration check() {
     long now = nanoTime.getAsLong();
     dying.keySet().removeIf(isKilled.negate()::test);
     int waiting = 0;
+    long longest = 0;
     InFlightRequest oldest = null;
     for (InFlightRequest request : requests) {
       if (request.isSlow && request.thread != 0 && !abandoned.contains(request)) {
         abandonIfKilled(request);
       }
       request.isSlow = true;
+      if (!request.waitsIndefinitely()) {
+        longest = Math.max(longest, now - request.activeSince);
+      }
       if (!request.waitsIndefinitely() && now - request.began >= LOG_NANOS) {
         waiting++;
         oldest = oldest == null || request.began - oldest.began < 0 ? request : oldest;
@@ -366,5 +381,6 @@ final class InFlightFuseRequests {
           oldest.thread,
           oldest.node);
     }
+    return Duration.ofNanos(longest);
   }
 }

@@ -3,6 +3,7 @@ package io.curvefs.client.fuse.jnr;
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.accesslog.AccessLog;
 import io.curvefs.client.activity.JobAccounting;
+import io.curvefs.client.activity.MountTroubleTracker;
 import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
@@ -81,6 +82,7 @@ public final class JnrFuseMount {
       WallClock clock,
       MeterRegistry registry,
       JobAccounting jobs,
+      MountTroubleTracker troubles,
       @Nullable AccessLog accessLog,
       MountState state,
       FuseConnection connection,
@@ -142,15 +144,16 @@ public final class JnrFuseMount {
         new FuseRequestThreadPool(
             options.threads(),
             () -> serve(options.priorityBoost()),
-            inFlight::check,
+            () -> troubles.onWait(inFlight.check()),
             DRAIN_TIMEOUT);
     IdleRequests idle = new IdleRequests(inFlight, gate, threads);
     kernel.idleRequests = idle;
     vfs.pending().setRequests(mountPoint.toString(), idle);
-    FuseRequestRunner requests = new FuseRequestRunner(vfs, replies, metrics);
+    ErrnoMapper errnos = new ErrnoMapper(troubles);
+    FuseRequestRunner requests = new FuseRequestRunner(vfs, replies, metrics, errnos);
     this.callbacks = new FuseCallbackTable(requests, trace);
     if (!options.localLocks()) {
-      new FuseLockCallbacks(vfs.locks(), replies, inFlight, metrics).install(callbacks);
+      new FuseLockCallbacks(vfs.locks(), replies, inFlight, metrics, errnos).install(callbacks);
     }
     new FuseFileRangeCallbacks(vfs, replies, requests, newer).install(callbacks);
     new FuseXattrHandlers(vfs.xattrs(), replies, requests, kernel.pageSync, options.acls())

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.activity.JobAccounting;
+import io.curvefs.client.activity.MountTroubleTracker;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RequestScope;
@@ -25,6 +26,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.OptionalInt;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -89,7 +91,12 @@ class FuseOperationsTest {
         new FuseMetrics(registry, new JobAccounting(Path.of("/proc"), System::nanoTime));
     FuseReplies replies =
         new FuseReplies(libFuse(), inode -> Duration.ofSeconds(1), 0, metrics, false, errors::add);
-    FuseRequestRunner requests = new FuseRequestRunner(mount.vfs, replies, metrics);
+    FuseRequestRunner requests =
+        new FuseRequestRunner(
+            mount.vfs,
+            replies,
+            metrics,
+            new ErrnoMapper(new MountTroubleTracker(System::nanoTime, List.of(), Optional::empty)));
     callbacks = new FuseCallbackTable(requests, null);
     new FuseOperations(
             mount.vfs,

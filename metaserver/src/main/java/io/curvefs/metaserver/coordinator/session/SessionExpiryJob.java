@@ -46,6 +46,7 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
 
   private final Coordinator coordinator;
   private final JobStepRunner steps;
+  private final VanishedMounts vanished;
 
   /**
    * The sessions that their mounts have closed on this server. The mount of any other ended session
@@ -61,6 +62,11 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
     super(thread);
     this.coordinator = coordinator;
     this.steps = new JobStepRunner(coordinator, groups, clock);
+    this.vanished = new VanishedMounts(() -> coordinator.scheduler().nanoTime());
+  }
+
+  VanishedMounts vanished() {
+    return vanished;
   }
 
   /** Records that a mount is closing its session. Any thread may call this, before the proposal. */
@@ -108,9 +114,11 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
   private void close(LeaderTerm reign, List<SessionId> batch) throws IOException {
     // a heartbeat may have arrived while other sessions were being closed
     List<SessionId> expired = batch.stream().filter(reign.leases()::expire).toList();
-    coordinator.tables().sessions().stream()
-        .filter(known -> expired.contains(new SessionId(known.getId())))
-        .forEach(known -> reign.lost().add(known.getFileSystem()));
+    List<Session> sessions =
+        coordinator.tables().sessions().stream()
+            .filter(known -> expired.contains(new SessionId(known.getId())))
+            .toList();
+    sessions.forEach(known -> reign.lost().add(known.getFileSystem()));
     for (SessionId session : expired) {
       log.info("session {} expired: no heartbeat for {}", session, coordinator.sessionLease());
     }
@@ -123,6 +131,7 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
                         .setCloseSession(CloseSession.newBuilder().setId(session.value())))
             .toList());
     expired.forEach(reign.leases()::end);
+    vanished.add(sessions, coordinator.tables().sessions());
   }
 
   /**

@@ -39,6 +39,8 @@ public record SessionRequestHandler(
   /** Limits the memory that a faulty client can occupy with its report. */
   private static final int CACHE_REPORT_BYTES_MAX = 1024;
 
+  private static final int TROUBLES_BYTES_MAX = 8192;
+
   public CompletableFuture<CoordinateReply> open(
       LeaderTerm leaderTerm,
       CoordinatorTables tables,
@@ -83,6 +85,7 @@ public record SessionRequestHandler(
             case DONE -> {
               SessionId id = new SessionId(outcome.getId());
               leaderTerm.leases().begin(id);
+              expiry.vanished().remove(open.getSession());
               Client.Builder status = Client.newBuilder().setCaller(caller);
               if (request.hasJournal()) {
                 status.setJournal(request.getJournal());
@@ -158,6 +161,10 @@ public record SessionRequestHandler(
         && heartbeat.getCaches().getSerializedSize() <= CACHE_REPORT_BYTES_MAX) {
       status.setCaches(heartbeat.getCaches());
     }
+    if (heartbeat.hasTroubles()
+        && heartbeat.getTroubles().getSerializedSize() <= TROUBLES_BYTES_MAX) {
+      status.setTroubles(heartbeat.getTroubles());
+    }
     if (heartbeat.hasJobLoads()) {
       status.setJobLoads(JobRanker.bounded(heartbeat.getJobLoads()));
     }
@@ -194,7 +201,7 @@ public record SessionRequestHandler(
     for (Client client : describeClients(leaderTerm, tables, fileSystems)) {
       reply.addClients(client.toBuilder().clearJobLoads().clearJournal());
     }
-    return reply.build();
+    return reply.addAllVanishedMounts(expiry.vanished().of(fileSystems, tables.sessions())).build();
   }
 
   public static CoordinateReply rankJobs(

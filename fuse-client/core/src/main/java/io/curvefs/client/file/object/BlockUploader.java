@@ -302,7 +302,7 @@ public final class BlockUploader implements BlockSink {
             + inode
             + ", and the earlier data that a merge needs is gone: lock the range, or give each host"
             + " whole pages";
-    ErrorCodeException error = new ErrorCodeException(ErrorCode.EIO, cause);
+    ErrorCodeException error = ErrorCodeException.forUser(ErrorCode.EIO, cause);
     if (turn.content().isWriteThrough()) {
       return handleRefusal(turn, error);
     }

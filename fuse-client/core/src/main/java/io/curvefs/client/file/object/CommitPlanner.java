@@ -138,8 +138,7 @@ final class CommitPlanner {
             failure.getMessage());
       }
       retry.failed();
-      boolean predatesFlush =
-          block.uploadFailed(store.buffer(), DirtyDataRetryPolicy.errorCodeOf(failure));
+      boolean predatesFlush = block.uploadFailed(store.buffer(), failure);
       if (predatesFlush && DirtyDataRetryPolicy.isRejection(failure)) {
         // The flush retries the upload instead of failing, because the user may have freed space in
         // the bucket after this upload started.

@@ -66,7 +66,7 @@ public final class FileWriteLock {
       long before, SealedBlockQueue pending, long sequence) throws ErrorCodeException {
     if (attemptsFailed > before
         && pending.hasUpTo(sequence, block -> block.hasFailedSince(before))) {
-      throw new ErrorCodeException(
+      throw ErrorCodeException.forAdmin(
           attemptErrorCode, "inode " + inode + " cannot be flushed yet: " + attemptFailure);
     }
   }

@@ -106,8 +106,13 @@ final class ObjectFileReader {
         break;
       } catch (ObjectStoreException e) {
         TierTrace.current().served(ServiceTier.STORE, 0);
-        if (e.kind() != ObjectStoreException.Kind.NOT_FOUND || attempt == ATTEMPTS) {
+        if (e.kind() != ObjectStoreException.Kind.NOT_FOUND) {
           throw e;
+        } else if (attempt == ATTEMPTS) {
+          throw new ObjectStoreException(
+              e.kind(),
+              e.getMessage() + ": run 'curvefs fsck' to list the files whose data is missing",
+              e);
         }
         chunks.invalidate();
       } catch (ImportedReadException e) {

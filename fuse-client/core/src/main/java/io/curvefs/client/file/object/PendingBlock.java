@@ -3,7 +3,6 @@ package io.curvefs.client.file.object;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.DirtyMemoryLimiter;
-import io.curvefs.error.ErrorCode;
 import io.curvefs.proto.BlockOrigin;
 import io.curvefs.proto.BlockPlacement;
 import io.curvefs.proto.Extent;
@@ -519,9 +518,9 @@ public final class PendingBlock {
   /**
    * Records a failed upload, and returns whether that upload was started before the latest flush.
    */
-  boolean uploadFailed(DirtyMemoryLimiter buffer, ErrorCode error) {
+  boolean uploadFailed(DirtyMemoryLimiter buffer, Throwable cause) {
     state = state.to(BlockState.AWAITING_RETRY);
-    buffer.failed(retried ? 0 : pageCount(), error);
+    buffer.failed(retried ? 0 : pageCount(), cause);
     retried = true;
     boolean isEarlier = predatesFlush;
     predatesFlush = false;

@@ -165,7 +165,7 @@ public final class HeldFileLocks {
 
   /** The error for a program that relies on lost locks. */
   public ErrorCodeException lostError() {
-    return new ErrorCodeException(
+    return ErrorCodeException.forUser(
         ErrorCode.EIO,
         "the locks of inode %s were lost with the session, and other hosts may have held them: open the file again"
             .formatted(file));

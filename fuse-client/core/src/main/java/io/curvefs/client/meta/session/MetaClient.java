@@ -19,6 +19,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GetRouting;
 import io.curvefs.proto.JobLoadReport;
 import io.curvefs.proto.MountCacheReport;
+import io.curvefs.proto.MountTroubles;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.SiteReads;
@@ -573,6 +574,16 @@ public final class MetaClient implements AutoCloseable {
   /** Sets the source of the cache report in each heartbeat. The supplier must not block. */
   public void reportCaches(Supplier<MountCacheReport> report) {
     sessionRpc.reportCaches(report);
+  }
+
+  /** Sets the source of the troubles in each heartbeat. The supplier must not block. */
+  public void reportTroubles(Supplier<MountTroubles> report) {
+    sessionRpc.reportTroubles(report);
+  }
+
+  /** Returns why a request to the metaservers had to be retried lately, with the fix. */
+  public Optional<String> retryCause() {
+    return leaders.retryCause();
   }
 
   /** Sets the source of the counters that are added to the site's. The supplier must not block. */

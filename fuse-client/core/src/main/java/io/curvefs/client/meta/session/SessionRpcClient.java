@@ -12,6 +12,7 @@ import io.curvefs.proto.HeartbeatRequest;
 import io.curvefs.proto.HeldJournal;
 import io.curvefs.proto.JobLoadReport;
 import io.curvefs.proto.MountCacheReport;
+import io.curvefs.proto.MountTroubles;
 import io.curvefs.proto.MountWorker;
 import io.curvefs.proto.OpenSessionRequest;
 import io.curvefs.proto.Routing;
@@ -52,6 +53,7 @@ final class SessionRpcClient {
   private volatile LongSupplier stagedBytes = () -> 0;
   private volatile Supplier<JobLoadReport> jobLoads = JobLoadReport::getDefaultInstance;
   private volatile @Nullable Supplier<MountCacheReport> caches;
+  private volatile Supplier<MountTroubles> troubles = MountTroubles::getDefaultInstance;
   private final SiteReadReporter siteReads = new SiteReadReporter();
   private volatile @Nullable Supplier<HeldJournal> journal;
   private volatile boolean isJournalReported;
@@ -103,6 +105,10 @@ final class SessionRpcClient {
 
   void reportCaches(Supplier<MountCacheReport> report) {
     caches = report;
+  }
+
+  void reportTroubles(Supplier<MountTroubles> report) {
+    troubles = report;
   }
 
   void reportSiteReads(Supplier<SiteReads> counters) {
@@ -196,6 +202,7 @@ final class SessionRpcClient {
             .setRoutingEpoch(routes.epoch())
             .setStagedBytes(isMain ? stagedBytes.getAsLong() : 0)
             .setJobLoads(isMain ? jobLoads.get() : JobLoadReport.getDefaultInstance())
+            .setTroubles(isMain ? troubles.get() : MountTroubles.getDefaultInstance())
             .setSiteReads(reads)
             .setWorker(
                 MountWorker.newBuilder()

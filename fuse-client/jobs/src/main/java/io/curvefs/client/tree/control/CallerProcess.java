@@ -95,7 +95,8 @@ public record CallerProcess(JobCaller credentials, int pid, int thread) {
     try (InputStream file = Files.newInputStream(process.resolve("mountinfo"))) {
       table = file.readNBytes(MOUNT_TABLE_BYTES_MAX);
     } catch (IOException e) {
-      throw new ErrorCodeException(ErrorCode.EIO, "cannot read the mount table " + e.getMessage());
+      throw ErrorCodeException.forUser(
+          ErrorCode.EIO, "cannot read the mount table " + e.getMessage());
     }
     if (table.length == MOUNT_TABLE_BYTES_MAX) {
       throw new ErrorCodeException(ErrorCode.E2BIG, "too many mounts: unmount some of them");

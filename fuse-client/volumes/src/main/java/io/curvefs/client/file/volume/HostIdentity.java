@@ -61,7 +61,6 @@ public record HostIdentity(String machine, String boot) {
     if (boot.isEmpty() || !isUnique || isInvented) {
       return new HostIdentity("", boot);
     }
-    // The name in an intent is "unknown" on every host that cannot resolve its own name.
     String installation =
         hasUuid && !PLACEHOLDER_NAME.matcher(name).matches()
             ? name

@@ -100,7 +100,7 @@ final class OverwrittenBlocks {
       }
       for (BlockRun found : located.runs()) {
         if (exposed || found.isHole()) {
-          throw new ErrorCodeException(
+          throw ErrorCodeException.forUser(
               ErrorCode.EIO,
               "inode "
                   + inode

@@ -1,7 +1,9 @@
 package io.curvefs.client.file.volume;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.runtime.flow.RecentFailure;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
@@ -18,6 +20,7 @@ final class SpaceWaitReporter {
 
   private final Supplier<Duration> quarantine;
   private final LongSupplier nanoTime;
+  private final RecentFailure longWait;
 
   @GuardedBy("this")
   private long waitedNanos;
@@ -31,27 +34,38 @@ final class SpaceWaitReporter {
   SpaceWaitReporter(Supplier<Duration> quarantine, LongSupplier nanoTime) {
     this.quarantine = quarantine;
     this.nanoTime = nanoTime;
+    this.longWait = new RecentFailure(nanoTime);
     this.countedUntil = nanoTime.getAsLong();
     this.nextWarningAt = countedUntil;
   }
 
   /** Records that a write has waited since {@code begun}. Overlapping waits count once. */
   void record(String poolSet, long begun) {
+    boolean isDue;
     synchronized (this) {
       long now = nanoTime.getAsLong();
       waitedNanos += Math.min(now - begun, now - countedUntil);
       countedUntil = now;
-      if (now - begun < WARNING_WAIT_NANOS || now - nextWarningAt < 0) {
+      if (now - begun < WARNING_WAIT_NANOS) {
         return;
       }
-      nextWarningAt = now + WARNING_INTERVAL_NANOS;
+      isDue = now - nextWarningAt >= 0;
+      nextWarningAt = isDue ? now + WARNING_INTERVAL_NANOS : nextWarningAt;
     }
-    log.warn(
-        "writes are waiting for space: poolset '{}' has no free blocks, and freed ones stay in"
-            + " quarantine for {} s; leave room for all that is written in that time, with"
-            + " 'curvefs volume add' or 'curvefs volume expand'",
-        poolSet,
-        quarantine.get().toSeconds());
+    String cause =
+        ("writes are waiting for space: poolset '%s' has no free blocks, and freed ones stay in"
+                + " quarantine for %d s; leave room for all that is written in that time, with"
+                + " 'curvefs volume add' or 'curvefs volume expand'")
+            .formatted(poolSet, quarantine.get().toSeconds());
+    longWait.record(cause);
+    if (isDue) {
+      log.warn("{}", cause);
+    }
+  }
+
+  /** Returns the warning if a write has waited for long lately. */
+  Optional<String> cause() {
+    return longWait.cause();
   }
 
   synchronized double waitedSeconds() {

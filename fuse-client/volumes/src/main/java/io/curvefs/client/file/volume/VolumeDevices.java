@@ -16,6 +16,7 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -27,6 +28,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -67,6 +69,9 @@ final class VolumeDevices implements AutoCloseable {
 
   /** How soon an idle mount notices that a mapped device is disconnected. */
   private static final long PROBE_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(10);
+
+  /** A volume that has completed nothing for this long explains a stalled call. */
+  private static final long SILENCE_NANOS = TimeUnit.SECONDS.toNanos(10);
 
   private static final int REOPEN_THREADS = 4;
 
@@ -145,6 +150,13 @@ final class VolumeDevices implements AutoCloseable {
 
     volatile boolean isFailed;
 
+    volatile String lastFailure = "";
+
+    final AtomicInteger inFlight = new AtomicInteger();
+
+    /** When an operation last ended, or began on the idle volume. */
+    volatile long progressNanos;
+
     /** Why a disconnected device that was closed cannot be reopened; null while it is open. */
     volatile @Nullable String closedReason;
 
@@ -173,6 +185,9 @@ final class VolumeDevices implements AutoCloseable {
   }
 
   private <T> T use(OpenVolume volume, DeviceOperation<T> operation) throws IOException {
+    if (volume.inFlight.getAndIncrement() == 0) {
+      volume.progressNanos = scheduler.nanoTime();
+    }
     try {
       String closedReason = volume.closedReason;
       if (closedReason != null) {
@@ -185,10 +200,14 @@ final class VolumeDevices implements AutoCloseable {
       }
       onFailure(volume, e);
       throw e;
+    } finally {
+      volume.progressNanos = scheduler.nanoTime();
+      volume.inFlight.decrementAndGet();
     }
   }
 
   private void onFailure(OpenVolume volume, IOException failure) {
+    volume.lastFailure = String.valueOf(failure.getMessage());
     volume.isFailed = true;
     if (volume.errors.getAndIncrement() == 0) {
       log.warn(
@@ -353,6 +372,21 @@ final class VolumeDevices implements AutoCloseable {
       }
     }
     return failed;
+  }
+
+  /** Describes a volume that has failed or does not respond, if there is one. */
+  Optional<String> failure() {
+    for (OpenVolume volume : open.values()) {
+      if (volume.isFailed) {
+        return Optional.of("volume " + volume.number + " has failed: " + volume.lastFailure);
+      } else if (volume.inFlight.get() > 0
+          && scheduler.nanoTime() - volume.progressNanos > SILENCE_NANOS) {
+        return Optional.of(
+            "volume %d at %s does not respond: check its server or disk, and the network to it"
+                .formatted(volume.number, volume.device.name()));
+      }
+    }
+    return Optional.empty();
   }
 
   /** Makes the failed volumes count as working until their next error. */

@@ -19,6 +19,7 @@ import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.ScheduledExecutorService;
@@ -262,6 +263,11 @@ public final class VolumeFileIoProvider implements FileIoProvider {
 
   private VolumeFile file(InodeId inode) {
     return new VolumeFile(store, cache, inode);
+  }
+
+  /** Returns why I/O may be waiting, with the fix. Does not block. */
+  public Optional<String> waitCause() {
+    return devices.failure().or(spaceWaits::cause);
   }
 
   @Override

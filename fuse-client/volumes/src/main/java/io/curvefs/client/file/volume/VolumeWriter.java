@@ -78,7 +78,7 @@ final class VolumeWriter {
       } catch (IOException e) {
         log.error("inode {}: {}", inode, e.getMessage());
         writes.backOff();
-        store.buffer().failed(0, ErrorCode.EIO);
+        store.buffer().failed(0, e);
       } finally {
         more = writes.shouldContinue(done);
       }
