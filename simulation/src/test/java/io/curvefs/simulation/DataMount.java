@@ -145,6 +145,10 @@ public final class DataMount {
     return vfs;
   }
 
+  public FileIoProvider data() {
+    return data;
+  }
+
   WriteBackBacklogStats backlog() {
     return data.backlog().staged().orElseThrow();
   }

@@ -139,6 +139,7 @@ final class ChangeNoticeService {
       return CompletableFuture.completedFuture(
           reply.toBuilder()
               .setUntouched(verdict == Verdict.UNTOUCHED)
+              .setTouched(verdict == Verdict.TOUCHED)
               .setOverwritten(isOverwritten)
               .build());
     }

@@ -3,6 +3,8 @@ package io.curvefs.simulation.pagecache;
 import static io.curvefs.simulation.pagecache.KernelInode.PAGE;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.client.file.FileIoProvider;
+import io.curvefs.client.file.ServedData;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.pagecache.PageCacheContract.Flags;
 import io.curvefs.id.InodeId;
@@ -16,6 +18,7 @@ import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.ScriptedCluster;
 import io.curvefs.simulation.SimulatedMount;
 import io.curvefs.simulation.volumes.ScriptedVolume;
+import io.curvefs.slice.FileSpans;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Arrays;
@@ -140,6 +143,18 @@ final class ScriptedHosts {
   void forgetServedData(Host host) throws IOException {
     long version = host.mount.namespace().lastKnown(file).dataVersion();
     dataMounts.get(host.mount).forgetServedData(file, version);
+  }
+
+  /** Gives another file so many ranges that a mount has room for only a few of each further one. */
+  void makeBasesScarce(Host host) throws IOException {
+    FileIoProvider data =
+        volume != null ? volume.dataOf(host.mount) : dataMounts.get(host.mount).data();
+    ServedData other =
+        data.open(cluster.create(InodeId.ROOT, "of" + hosts, FileType.REGULAR)).served();
+    other.start(false);
+    for (long i = 0; i < 132_000; i++) {
+      other.onChangedElsewhere(FileSpans.of(2 * i, 2 * i + 1), Long.MAX_VALUE, true);
+    }
   }
 
   /** Opens the file on a host, and fills so many pages with ones. */

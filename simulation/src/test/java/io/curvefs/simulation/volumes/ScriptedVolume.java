@@ -1,5 +1,6 @@
 package io.curvefs.simulation.volumes;
 
+import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.proto.Volume;
 import io.curvefs.proto.VolumeStorage;
 import io.curvefs.runtime.simulation.Simulation;
@@ -8,6 +9,8 @@ import io.curvefs.simulation.pagecache.SimulatedKernel;
 import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
 import java.util.Arrays;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.UUID;
 
 /** A volume without faults, for the mounts of a {@link ScriptedCluster}. */
@@ -15,6 +18,7 @@ public final class ScriptedVolume {
   private static final int BLOCKS = 16 << 10;
 
   private final byte[] bytes = newBytes(BLOCKS);
+  private final Map<SimulatedMount, VolumeMount> mounts = new HashMap<>();
 
   static byte[] newBytes(int blocks) {
     byte[] bytes =
@@ -43,6 +47,11 @@ public final class ScriptedVolume {
   public SimulatedKernel attach(SimulatedMount mount) throws IOException {
     Simulation simulation = mount.process().simulation();
     VolumeGateway gateway = new VolumeGateway(simulation, mount.process().name(), bytes);
-    return new VolumeMount(simulation, mount, gateway, 0, null).kernel;
+    mounts.put(mount, new VolumeMount(simulation, mount, gateway, 0, null));
+    return mounts.get(mount).kernel;
+  }
+
+  public FileIoProvider dataOf(SimulatedMount mount) {
+    return mounts.get(mount).data;
   }
 }

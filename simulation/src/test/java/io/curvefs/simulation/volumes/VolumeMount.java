@@ -37,7 +37,7 @@ final class VolumeMount {
   final NamespaceClient namespace;
   final MetaClient meta;
   final Vfs vfs;
-  private final VolumeFileIoProvider data;
+  final VolumeFileIoProvider data;
   private final @Nullable Map<SliceBlockId, ByteBuffer> cache;
   private final Simulation simulation;
 

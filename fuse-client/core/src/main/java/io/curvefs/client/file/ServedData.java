@@ -19,6 +19,14 @@ public interface ServedData {
    */
   default void start(boolean hasPages) {}
 
+  /**
+   * Like {@link #start}, for a handle of an earlier worker.
+   *
+   * @param pagesVersion the kernel's pages include all changes of other mounts up to this data
+   *     version; 0 if it is unknown
+   */
+  default void inherit(long pagesVersion) {}
+
   /** Returns true once after a {@link #start} if only the kernel knows the pages that it has. */
   default boolean takeMustDropPages() {
     return false;
@@ -38,6 +46,17 @@ public interface ServedData {
    * @param isCertain false if the range may also be unchanged
    */
   default void onChangedElsewhere(FileSpan span, long version, boolean isCertain) {}
+
+  /** Records that another mount has overwritten some part of the file. */
+  default void onOtherWriter() {}
+
+  /** Whether the kernel should drop its pages, so that their bases need not be forgotten first. */
+  default boolean hasTooManyBases() {
+    return false;
+  }
+
+  /** Records a drop of all pages that began after this mount had learned of a data version. */
+  default void onPagesDropped(long version) {}
 
   /** Records that later writes follow all recorded changes, and so replace them entirely. */
   default void onSyncedElsewhere() {}

@@ -29,6 +29,20 @@ public record StrandedWrites(int session, long version, List<FileSpan> spans) {
    * @return the current data version if it is certain that none has
    */
   public OptionalLong versionIfUntouched(MetaClient meta, InodeId file) throws ErrorCodeException {
+    ReadReply reply = compare(meta, file);
+    if (reply.getInodesCount() == 0) {
+      return OptionalLong.of(version); // the commit reports that the file is gone
+    }
+    long now = reply.getInodes(0).getDataVersion();
+    return now <= version || reply.getUntouched() ? OptionalLong.of(now) : OptionalLong.empty();
+  }
+
+  /** Like {@link #versionIfUntouched}, but tells a recorded change from a missing record. */
+  public OtherWrites otherWrites(MetaClient meta, InodeId file) throws ErrorCodeException {
+    return OtherWrites.of(compare(meta, file));
+  }
+
+  private ReadReply compare(MetaClient meta, InodeId file) throws ErrorCodeException {
     WritesSince.Builder writes =
         WritesSince.newBuilder()
             .setVersion(version)
@@ -36,12 +50,7 @@ public record StrandedWrites(int session, long version, List<FileSpan> spans) {
             .addOwnSessions(session)
             .addOwnSessions(meta.pendingWrites().session());
     GetInodes.Builder get = GetInodes.newBuilder().addIds(file.value()).setCompared(writes);
-    ReadReply reply = meta.reads().read(file, ReadRequest.newBuilder().setGetInodes(get));
-    if (reply.getInodesCount() == 0) {
-      return OptionalLong.of(version); // the commit reports that the file is gone
-    }
-    long now = reply.getInodes(0).getDataVersion();
-    return now <= version || reply.getUntouched() ? OptionalLong.of(now) : OptionalLong.empty();
+    return meta.reads().read(file, ReadRequest.newBuilder().setGetInodes(get));
   }
 
   /** Logs the loss. May send requests. */

@@ -29,6 +29,7 @@ public record FileHandleRecord(StateRecord record) {
   private static final int OPENER = 8;
   private static final int FIRST_WRITER = 9;
   private static final int SKIPPED_FLUSH = 10;
+  private static final int PAGES_VERSION = 11;
 
   /** Further bits of the field {@link #WRITABLE}, which is 0 for a read-only handle. */
   private static final int ONLY_WRITES = 2;
@@ -187,6 +188,15 @@ public record FileHandleRecord(StateRecord record) {
 
   public void setFirstWriter(int thread) {
     record.set(FIRST_WRITER, thread);
+  }
+
+  /** The kernel's pages include all changes of other mounts up to this data version, if not 0. */
+  public long pagesVersion() {
+    return record.get(PAGES_VERSION);
+  }
+
+  public void advancePagesVersion(long version) {
+    record.set(PAGES_VERSION, Math.max(version, pagesVersion()));
   }
 
   public void remove() {

@@ -35,8 +35,8 @@ public enum RecordKind {
    * otherwise see {@link FileHandleRecord#setAccess}), and 1 or 0 each for whether it has written
    * and has lost data. Then the length that the kernel may have because of lost data, or 0; 1 if
    * its writes bypass the write-back journal; and the threads that opened it for writing and that
-   * first wrote to it, or 0. The last word is reserved: release 0.9 sets it to 1 for a removed file
-   * whose close did not flush.
+   * first wrote to it, or 0. The next word is reserved: release 0.9 sets it to 1 for a removed file
+   * whose close did not flush. The last is {@link FileHandleRecord#pagesVersion}.
    */
   FILE_HANDLE(10),
 

@@ -163,8 +163,9 @@ final class OpenFiles {
     CachedHandle cached;
     synchronized (stripes.of(file.data.inode())) {
       cached = pageCache.open(file.data.inode(), opened, saved);
-      if (opened == null && cached.isMappable()) {
-        file.data.served().start(true);
+      if (opened == null && saved != null && cached.isMappable()) {
+        file.mappable.add(saved);
+        file.data.served().inherit(saved.pagesVersion());
       }
     }
     return new FileHandle(
@@ -177,6 +178,18 @@ final class OpenFiles {
       pageCache.allowMapping(open.cached);
       InodeId inode = open.data.inode();
       open.data.served().start(pageCache.versions().mayHavePages(inode));
+      if (open.saved != null) {
+        open.saved.advancePagesVersion(open.cached.openedVersion());
+        open.file.mappable.add(open.saved);
+      }
+    }
+  }
+
+  /** Tells the next worker that a file's pages include other mounts' changes up to a version. */
+  void onPagesCurrent(InodeId inode, long version) {
+    SharedFileState file = files.get(inode);
+    if (file != null) {
+      file.mappable.forEach(saved -> saved.advancePagesVersion(version));
     }
   }
 
@@ -395,6 +408,7 @@ final class OpenFiles {
     FileHandle released = handles.remove(handle);
     if (released.saved != null) {
       released.cached.beforeRelease();
+      released.file.mappable.remove(released.saved);
       released.saved.remove();
     }
     InodeId inode = released.data.inode();

@@ -71,6 +71,9 @@ final class RemoteChanges {
     notice
         .getOverwrittenList()
         .forEach(span -> served.onChangedElsewhere(span, version, !notice.getWidened()));
+    if (notice.getOverwrittenCount() > 0) {
+      served.onOtherWriter();
+    }
     served.onChangedElsewhere(notice.getGrown(), version, false);
     if (notice.getUnknown()) {
       served.onChangedElsewhere(FileSpans.ALL, version, false);
@@ -323,6 +326,9 @@ final class RemoteChanges {
       log.debug("cannot get the changed attributes of inode {}: {}", inode, e.getMessage());
       cache.dropPages(inode);
     }
+    if (notice.hasFile()) {
+      onPagesCurrent(data, notice.getFile().getDataVersion());
+    }
     if (notice.getFlush()) {
       files.extensions.flush(data);
     }
@@ -333,6 +339,18 @@ final class RemoteChanges {
         && (isPostponed || watch.missesGrowth())
         && refreshing.add(inode)) {
       meta.scheduler().after(LENGTH_REFRESH).execute(() -> refreshLength(inode));
+    }
+  }
+
+  /** A dirty page needs its base, so surplus bases are forgotten only after a drop. */
+  private void onPagesCurrent(FileIo data, long version) {
+    if (data.served().hasTooManyBases()) {
+      cache.dropPages(data.inode());
+      data.served().onPagesDropped(version);
+    }
+    // The drop of an old kernel does not wait for a write-back that is under way.
+    if (!cache.kernel().queuesMappedPages() || !data.isDirty()) {
+      files.onPagesCurrent(data.inode(), version);
     }
   }
 

@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.state.FileHandleRecord;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.locks.ReadWriteLock;
@@ -16,6 +17,9 @@ final class SharedFileState {
 
   /** Handles that have written to the file. */
   final Set<FileHandle> writers = ConcurrentHashMap.newKeySet();
+
+  /** The records of the handles that may be mapped for writing. */
+  final Set<FileHandleRecord> mappable = ConcurrentHashMap.newKeySet();
 
   /**
    * Generation of the file most recently opened with this inode id; see {@link

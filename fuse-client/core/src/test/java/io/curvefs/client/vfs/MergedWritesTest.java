@@ -10,6 +10,7 @@ import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.file.ServedData;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.state.MountState;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -37,6 +38,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** Two hosts write to the same range of a file. The tests play the part of their kernels. */
 class MergedWritesTest extends OnLocalMount {
+  private static final int PAGE = 4096;
   private static final int LENGTH = 256 << 10;
   private static final MetaOptions LEASED =
       new MetaOptions(
@@ -356,27 +358,88 @@ class MergedWritesTest extends OnLocalMount {
     assertStored(original);
   }
 
-  @ParameterizedTest
-  @CsvSource({"600, false", "1, false", "1, true"})
-  void a_page_that_is_not_remembered_fails_only_if_another_host_has_written_to_it(
-      int theirPages, boolean isSamePage) throws IOException {
-    int page = 4096;
-    vfs.requests().setattr(SetAttributes.newBuilder().setInode(file.value()).setLength(8 << 20));
-    ServedData served = Objects.requireNonNull(mount.data.find(file)).served();
-    served.onReplaced(FileSpans.ALL, mount.namespace.lastKnown(file).dataVersion());
-    for (int i = 0; i < theirPages; i++) {
-      other.vfs.writes().writePages(there.handle, 2L * i * page, random(2, page), true);
+  /** Writes each second page, starting with the first. More than 256 widen the notice. */
+  private void syncOtherPages(int pages) throws IOException {
+    for (int i = 0; i < pages; i++) {
+      other.vfs.writes().writePages(there.handle, 2L * i * PAGE, random(2, PAGE), true);
     }
     there.sync();
+  }
 
-    vfs.writes().writePages(here.handle, isSamePage ? 0 : page, random(3, page), true);
-    if (isSamePage) {
-      assertThatThrownBy(here::sync).isInstanceOf(ErrorCodeException.class);
+  private void assertPageFailsOrIsStored(int page, boolean fails) throws IOException {
+    vfs.writes().writePages(here.handle, (long) page * PAGE, random(3, PAGE), true);
+    if (fails) {
+      assertThatThrownBy(() -> vfs.writes().flush(here.handle))
+          .isInstanceOf(ErrorCodeException.class);
+      assertThatThrownBy(() -> vfs.writes().flush(here.handle)).hasMessageContaining("was dropped");
+      assertThat(ByteBuffer.wrap(there.read(), 0, PAGE)).isEqualTo(random(2, PAGE));
     } else {
-      here.sync();
-      assertThat(ByteBuffer.wrap(there.read(), page, page)).isEqualTo(random(3, page));
+      vfs.writes().flush(here.handle);
+      assertThat(ByteBuffer.wrap(there.read(), page * PAGE, PAGE)).isEqualTo(random(3, PAGE));
     }
-    assertThat(ByteBuffer.wrap(there.read(), 0, page)).isEqualTo(random(2, page));
+  }
+
+  private void extend() throws IOException {
+    vfs.requests().setattr(SetAttributes.newBuilder().setInode(file.value()).setLength(8 << 20));
+  }
+
+  @ParameterizedTest
+  @CsvSource({"600, 1, false", "600, 0, true", "1, 1, false", "1, 0, true"})
+  void a_page_that_is_not_remembered_fails_only_if_another_host_has_written_to_it(
+      int theirPages, int page, boolean fails) throws IOException {
+    extend();
+    ServedData served = Objects.requireNonNull(mount.data.find(file)).served();
+    served.onPagesDropped(mount.namespace.lastKnown(file).dataVersion()); // but the test keeps them
+    syncOtherPages(theirPages);
+
+    assertPageFailsOrIsStored(page, fails);
+  }
+
+  private void crashWorker() throws IOException {
+    MountState left = vfs.state().afterCrash();
+    mount.meta.detach();
+    mount.crash();
+    mount = new LocalMount(cluster, fileSystem, LEASED, left);
+    vfs = mount.vfs;
+  }
+
+  @ParameterizedTest
+  @CsvSource({"0, 0, false", "1, 1, false", "1, 0, true", "600, 0, true"})
+  void after_a_restart_a_page_fails_if_another_host_may_have_written_to_it(
+      int theirPages, int page, boolean fails) throws IOException {
+    extend();
+    crashWorker();
+    for (int i = 0; i < theirPages; i++) { // without a sync, which would wait for the new worker
+      other.vfs.writes().writePages(there.handle, 2L * i * PAGE, random(2, PAGE), true);
+    }
+    Objects.requireNonNull(other.data.find(file)).flush();
+    vfs.resume();
+
+    assertPageFailsOrIsStored(page, fails);
+  }
+
+  @Test
+  void a_change_that_an_earlier_worker_has_followed_fails_no_page() throws IOException {
+    syncOtherPages(1);
+    crashWorker();
+    vfs.resume();
+
+    assertPageFailsOrIsStored(0, false);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"1, false", "0, true"})
+  void a_page_whose_object_is_gone_fails_only_if_another_host_has_written_to_it(
+      int page, boolean fails) throws IOException {
+    Extent served = mount.namespace.chunks(file, 0, 1).getChunks(0).getChunk().getExtents(0);
+    extend();
+    other.vfs.writes().write(there.handle, 0, ByteBuffer.wrap(original)); // like a compaction
+    syncOtherPages(600);
+    String uuid = mount.meta.fileSystem().getUuid();
+    mount.objects.delete(List.of(ObjectKeys.block(uuid, served.getSlice(), 0, LENGTH)));
+    mount.dropBlocks();
+
+    assertPageFailsOrIsStored(page, fails);
   }
 
   /** Makes the mount forget what it has served, as too many ranges do. */

@@ -2,6 +2,7 @@ package io.curvefs.client.file.object;
 
 import io.curvefs.cache.BlockCache;
 import io.curvefs.cache.SimulatedClock;
+import io.curvefs.client.file.PageChecksums;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.file.cached.CachedBlockReader;
 import io.curvefs.client.file.cached.MountReadAhead;
@@ -55,7 +56,8 @@ public final class SimulatedReader {
             null,
             null,
             null,
-            new AtomicLong());
+            new AtomicLong(),
+            new PageChecksums());
     this.clock = clock;
     this.mount = new MountReadAhead(cache, clock::nanoTime);
   }

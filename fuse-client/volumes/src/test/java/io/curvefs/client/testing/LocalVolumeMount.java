@@ -71,7 +71,7 @@ public final class LocalVolumeMount implements AutoCloseable {
     this(cluster, fileSystem, faults, state, MetaOptions.DEFAULTS);
   }
 
-  private LocalVolumeMount(
+  public LocalVolumeMount(
       LocalCluster cluster,
       String fileSystem,
       UnaryOperator<BlockDevice> faults,

@@ -10,12 +10,12 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.client.file.ServedData;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.state.MountState;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalVolumeMount;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.SetAttributes;
-import io.curvefs.slice.FileSpans;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -25,6 +25,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -39,6 +40,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** The cases of {@link MergedWritesTest}, on volumes. */
 @Timeout(120)
 class MergedVolumeWritesTest {
+  private static final int PAGE = 4096;
   private static final int LENGTH = 256 << 10;
   private static final MetaOptions LEASED =
       new MetaOptions(
@@ -333,26 +335,72 @@ class MergedVolumeWritesTest {
     assertStored(expected);
   }
 
-  @ParameterizedTest
-  @CsvSource({"600, false", "1, false", "1, true"})
-  void a_page_that_is_not_remembered_fails_only_if_another_host_has_written_to_it(
-      int theirPages, boolean isSamePage) throws IOException {
-    int page = 4096;
-    vfs.requests().setattr(SetAttributes.newBuilder().setInode(file.value()).setLength(8 << 20));
-    ServedData served = Objects.requireNonNull(mount.contents.find(file)).served();
-    served.onReplaced(FileSpans.ALL, mount.namespace.lastKnown(file).dataVersion());
-    for (int i = 0; i < theirPages; i++) {
-      other.vfs.writes().writePages(there.handle, 2L * i * page, random(2, page), true);
+  /** Writes each second page, starting with the first. More than 256 widen the notice. */
+  private void syncOtherPages(int pages) throws IOException {
+    for (int i = 0; i < pages; i++) {
+      other.vfs.writes().writePages(there.handle, 2L * i * PAGE, random(2, PAGE), true);
     }
     there.sync();
+  }
 
-    vfs.writes().writePages(here.handle, isSamePage ? 0 : page, random(3, page), true);
-    if (isSamePage) {
-      assertThatThrownBy(here::sync).isInstanceOf(ErrorCodeException.class);
+  private void assertPageFailsOrIsStored(int page, boolean fails) throws IOException {
+    vfs.writes().writePages(here.handle, (long) page * PAGE, random(3, PAGE), true);
+    if (fails) {
+      assertThatThrownBy(() -> vfs.writes().flush(here.handle))
+          .isInstanceOf(ErrorCodeException.class);
+      assertThatThrownBy(() -> vfs.writes().flush(here.handle)).hasMessageContaining("was dropped");
+      assertThat(ByteBuffer.wrap(there.read(), 0, PAGE)).isEqualTo(random(2, PAGE));
     } else {
-      here.sync();
-      assertThat(ByteBuffer.wrap(there.read(), page, page)).isEqualTo(random(3, page));
+      vfs.writes().flush(here.handle);
+      assertThat(ByteBuffer.wrap(there.read(), page * PAGE, PAGE)).isEqualTo(random(3, PAGE));
     }
-    assertThat(ByteBuffer.wrap(there.read(), 0, page)).isEqualTo(random(2, page));
+  }
+
+  private void extend() throws IOException {
+    vfs.requests().setattr(SetAttributes.newBuilder().setInode(file.value()).setLength(8 << 20));
+  }
+
+  @ParameterizedTest
+  @CsvSource({"600, 1, false", "600, 0, true", "1, 1, false", "1, 0, true"})
+  void a_page_that_is_not_remembered_fails_only_if_another_host_has_written_to_it(
+      int theirPages, int page, boolean fails) throws IOException {
+    extend();
+    ServedData served = Objects.requireNonNull(mount.contents.find(file)).served();
+    served.onPagesDropped(mount.namespace.lastKnown(file).dataVersion()); // but the test keeps them
+    syncOtherPages(theirPages);
+
+    assertPageFailsOrIsStored(page, fails);
+  }
+
+  private void crashWorker() throws IOException {
+    MountState left = vfs.state().afterCrash();
+    mount.meta.detach();
+    mount.crash();
+    mount = new LocalVolumeMount(cluster, fileSystem, UnaryOperator.identity(), left, LEASED);
+    vfs = mount.vfs;
+  }
+
+  @ParameterizedTest
+  @CsvSource({"0, 0, false", "1, 1, false", "1, 0, true", "600, 0, true"})
+  void after_a_restart_a_page_fails_if_another_host_may_have_written_to_it(
+      int theirPages, int page, boolean fails) throws IOException {
+    extend();
+    crashWorker();
+    for (int i = 0; i < theirPages; i++) { // without a sync, which would wait for the new worker
+      other.vfs.writes().writePages(there.handle, 2L * i * PAGE, random(2, PAGE), true);
+    }
+    Objects.requireNonNull(other.contents.find(file)).flush();
+    vfs.resume();
+
+    assertPageFailsOrIsStored(page, fails);
+  }
+
+  @Test
+  void a_change_that_an_earlier_worker_has_followed_fails_no_page() throws IOException {
+    syncOtherPages(1);
+    crashWorker();
+    vfs.resume();
+
+    assertPageFailsOrIsStored(0, false);
   }
 }

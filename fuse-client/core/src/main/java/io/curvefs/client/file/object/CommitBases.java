@@ -32,7 +32,7 @@ record CommitBases(Map<Integer, List<Part<WriteOrigin>>> chunks) {
           for (Part<Optional<WriteOrigin>> part : bases.within(0, Long.MAX_VALUE)) {
             WriteOrigin base = part.value().orElse(WriteOrigin.NONE);
             // Without any data version, no change can be shown to be later than an unknown base.
-            if (!base.equals(WriteOrigin.NONE) && !base.equals(WriteOrigin.UNKNOWN)) {
+            if (!base.equals(WriteOrigin.NONE) && !base.with(null).equals(WriteOrigin.UNKNOWN)) {
               chunks
                   .computeIfAbsent(index, absent -> new ArrayList<>())
                   .add(new Part<>(part.begin(), part.end(), base));
@@ -63,8 +63,12 @@ record CommitBases(Map<Integer, List<Part<WriteOrigin>>> chunks) {
 
   /** Returns the extents of a chunk's known bases. */
   List<Extent> extents(int chunk) {
-    List<Extent> extents = new ArrayList<>();
+    RangeMap<WriteOrigin> joined = new RangeMap<>(WriteOrigin.NONE);
     for (Part<WriteOrigin> part : chunks.getOrDefault(chunk, List.of())) {
+      joined.put(part.begin(), part.end(), part.value().with(null));
+    }
+    List<Extent> extents = new ArrayList<>();
+    for (Part<WriteOrigin> part : joined.within(0, Long.MAX_VALUE)) {
       Optional.ofNullable(part.value().extent(part.begin(), part.end())).ifPresent(extents::add);
     }
     return extents;

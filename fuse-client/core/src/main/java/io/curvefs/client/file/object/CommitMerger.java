@@ -3,6 +3,8 @@ package io.curvefs.client.file.object;
 import io.curvefs.cache.ReadMode;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.OtherWrites;
+import io.curvefs.client.file.PageChecksums;
 import io.curvefs.client.file.object.AppendCopier.CopyFailedException;
 import io.curvefs.client.file.object.RangeMap.Part;
 import io.curvefs.error.ErrorCodeException;
@@ -34,7 +36,9 @@ import java.util.Arrays;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.concurrent.CompletionException;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -66,6 +70,8 @@ final class CommitMerger {
 
   /** How much is compared at a time. */
   private static final int STEP_BYTES = 1 << 20;
+
+  private static final int PAGE = PageChecksums.PAGE_BYTES;
 
   private final ObjectIoContext store;
   private final InodeId inode;
@@ -285,8 +291,11 @@ final class CommitMerger {
 
     private final List<Extent.Builder> inPatch = new ArrayList<>();
 
-    /** The ranges without a base in which the commit would replace other data. */
+    /** The ranges without a base in which a write(2) would replace other data. */
     private final List<Part<WriteOrigin>> replaced = new ArrayList<>();
+
+    /** The same for mapped pages. */
+    private final List<Part<WriteOrigin>> replacedByPages = new ArrayList<>();
 
     ChunkMerge(int index, CommitBases all) {
       this.index = index;
@@ -337,7 +346,7 @@ final class CommitMerger {
           }
         }
       }
-      hasLostBase = hasLostBase || undoesChange(own, current);
+      hasLostBase = hasLostBase || undoesChange(own, current) || mayPagesUndoChange(own, current);
       uploadPatch();
     }
 
@@ -361,7 +370,7 @@ final class CommitMerger {
       if (!marks.isEmpty()) {
         throw awaitMarks();
       }
-      replaced.add(part);
+      (part.value().mapped() == null ? replaced : replacedByPages).add(part);
       expected.addAll(
           current.withHoles((int) (part.begin() - start()), (int) (part.end() - start())));
     }
@@ -390,6 +399,50 @@ final class CommitMerger {
       return false;
     }
 
+    /** Whether a mapped page without a base cannot be shown to replace only what it was served. */
+    private boolean mayPagesUndoChange(VisibleExtents own, VisibleExtents current)
+        throws IOException {
+      if (replacedByPages.isEmpty()) {
+        return false;
+      }
+      OtherWrites inChunk = otherWrites(replacedByPages);
+      boolean hasOtherWriter = overlay.served().hasOtherWriter();
+      Map<Long, List<Part<WriteOrigin>>> suspects = new TreeMap<>();
+      for (Part<WriteOrigin> part : replacedByPages) {
+        MappedPages mapped = Objects.requireNonNull(part.value().mapped());
+        for (long at = part.begin(); at < part.end(); at += PAGE - at % PAGE) {
+          Part<WriteOrigin> page =
+              new Part<>(at, Math.min(part.end(), at + PAGE - at % PAGE), part.value());
+          int checksum = mapped.checksumAt(at);
+          if (inChunk.mayBeUndone(hasOtherWriter || checksum != PageChecksums.UNKNOWN)
+              && checksum != checksumAt(at, current)
+              && differs(page, own, current)) {
+            suspects.computeIfAbsent(part.value().version(), v -> new ArrayList<>()).add(page);
+          }
+        }
+      }
+      for (List<Part<WriteOrigin>> pages : suspects.values()) {
+        for (int at = 0; at < pages.size(); at += FileSpans.SPANS_MAX) {
+          if (otherWrites(pages.subList(at, Math.min(pages.size(), at + FileSpans.SPANS_MAX)))
+              .mayBeUndone(true)) {
+            return true;
+          }
+        }
+      }
+      return false;
+    }
+
+    private int checksumAt(long offset, VisibleExtents extents) throws IOException {
+      int from = (int) (offset - offset % PAGE - start());
+      return PageChecksums.of(ByteBuffer.wrap(read(extents, from, from + PAGE)));
+    }
+
+    private OtherWrites otherWrites(List<Part<WriteOrigin>> parts) throws ErrorCodeException {
+      long oldest = parts.stream().mapToLong(part -> part.value().version()).min().orElseThrow();
+      return OtherWrites.of(
+          compare(parts, Math.max(oldest, overlay.served().unchangedSince(oldest))));
+    }
+
     private boolean differs(Part<WriteOrigin> part, VisibleExtents own, VisibleExtents current)
         throws IOException {
       int end = (int) (part.end() - start());
@@ -404,25 +457,30 @@ final class CommitMerger {
 
     /** The leader knows the changes whose notices are still to come. */
     private boolean isOverwritten(List<Part<WriteOrigin>> parts) throws ErrorCodeException {
-      WritesSince.Builder writes =
-          WritesSince.newBuilder().addOwnSessions(store.meta().pendingWrites().session());
-      blocks.stream()
-          .map(block -> block.basis().session())
-          .distinct()
-          .forEach(writes::addOwnSessions);
+      long newest = 0;
       for (Part<WriteOrigin> part : parts) {
         if (overlay.served().isOverwritten(part.begin(), part.end())) {
           return true;
         }
-        writes.addSpans(FileSpans.of(part.begin(), part.end()));
-        writes.setVersion(Math.max(writes.getVersion(), part.value().version()));
+        newest = Math.max(newest, part.value().version());
       }
+      return compare(parts, newest).getOverwritten();
+    }
+
+    private ReadReply compare(List<Part<WriteOrigin>> parts, long since) throws ErrorCodeException {
+      FileSpans spans = new FileSpans();
+      parts.forEach(part -> spans.add(FileSpans.of(part.begin(), part.end())));
+      WritesSince.Builder writes =
+          WritesSince.newBuilder()
+              .setVersion(since)
+              .addAllSpans(spans.toList())
+              .addOwnSessions(store.meta().pendingWrites().session());
+      blocks.stream()
+          .map(block -> block.basis().session())
+          .distinct()
+          .forEach(writes::addOwnSessions);
       GetInodes.Builder get = GetInodes.newBuilder().addIds(inode.value()).setCompared(writes);
-      return store
-          .meta()
-          .reads()
-          .read(inode, ReadRequest.newBuilder().setGetInodes(get))
-          .getOverwritten();
+      return store.meta().reads().read(inode, ReadRequest.newBuilder().setGetInodes(get));
     }
 
     private void cutOverMarks(int from, byte[] base, byte[] own) throws MarksPendingException {

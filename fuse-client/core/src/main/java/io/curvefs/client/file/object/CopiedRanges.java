@@ -60,6 +60,24 @@ public final class CopiedRanges {
     served.onOpenedAt(version);
   }
 
+  /** See {@link io.curvefs.client.file.ServedData#inherit}. */
+  public void onInherited(long pagesVersion) {
+    served.onInherited(pagesVersion);
+  }
+
+  /** The kernel's pages include all changes of other mounts up to this data version, if not 0. */
+  public long pagesVersion() {
+    return served.pagesVersion();
+  }
+
+  public boolean hasTooManyBases() {
+    return served.hasTooManyBases();
+  }
+
+  public void onPagesDropped(long version) {
+    served.onPagesDropped(version);
+  }
+
   public void onCopied(FileSpan span, long version) {
     served.onServed(span, WriteOrigin.copy(version), version);
   }
@@ -145,6 +163,14 @@ public final class CopiedRanges {
     if (isCertain && !FileSpans.isEmpty(span)) {
       findConflicts(span.getBegin(), span.getEnd());
     }
+  }
+
+  public void onOtherWriter() {
+    served.onOtherWriter();
+  }
+
+  public boolean hasOtherWriter() {
+    return served.hasOtherWriter();
   }
 
   public void onSyncedElsewhere() {

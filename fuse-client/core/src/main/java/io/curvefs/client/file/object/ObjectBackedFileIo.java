@@ -128,6 +128,18 @@ public final class ObjectBackedFileIo implements FileIo {
     return length;
   }
 
+  @Override
+  public int readPages(
+      ReadPatternTracker stream, long offset, ByteBuffer dst, Attributes attributes)
+      throws IOException {
+    int start = dst.position();
+    int count = read(stream, offset, dst, attributes);
+    if (served.isTracked()) {
+      overlay.checksums().onRead(offset, dst.slice(start, count));
+    }
+    return count;
+  }
+
   /**
    * Serves a read of a file to which this mount has appended. The result includes the appends that
    * were accepted before the call. It omits concurrent ones whose offsets are not known yet.
@@ -368,6 +380,7 @@ public final class ObjectBackedFileIo implements FileIo {
   private Attributes recordLength(SetAttributes.Builder set, Attributes after) {
     if (set.hasLength()) {
       overlay.served().onChangedLocally(after);
+      overlay.checksums().remove(set.getLength(), Long.MAX_VALUE);
       served.onEndsAt(set.getLength(), after.dataVersion());
     }
     return after;
@@ -399,6 +412,7 @@ public final class ObjectBackedFileIo implements FileIo {
     }
     long version = after.dataVersion();
     overlay.served().onServed(FileSpans.of(offset, end), WriteOrigin.zeros(version), version);
+    overlay.checksums().remove(offset, end);
     chunks.invalidate();
     return Optional.of(after);
   }

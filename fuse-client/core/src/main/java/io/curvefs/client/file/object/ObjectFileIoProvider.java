@@ -7,6 +7,7 @@ import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.FileIoRegistry;
+import io.curvefs.client.file.PageChecksums;
 import io.curvefs.client.file.PendingManifests;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.file.UploadBacklog;
@@ -111,7 +112,8 @@ public final class ObjectFileIoProvider implements FileIoProvider {
             new TailMerger(bucket, scheduler, mergeReads),
             new SmallWritePolicy(
                 () -> SmallWritesStates.isActive(meta.fileSystem()), scheduler::nanoTime),
-            new AtomicLong());
+            new AtomicLong(),
+            new PageChecksums());
     this.files =
         new FileIoRegistry<>(
             this::file, ObjectBackedFileIo::abandon, ObjectBackedFileIo::hasPending);

@@ -3,6 +3,7 @@ package io.curvefs.client.file.object;
 import io.curvefs.cache.BlockCache;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.DirtyMemoryLimiter;
+import io.curvefs.client.file.PageChecksums;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
@@ -43,7 +44,8 @@ public record ObjectIoContext(
     WholeFileCacher wholeFiles,
     TailMerger tails,
     SmallWritePolicy smallWrites,
-    AtomicLong servedEntries) {
+    AtomicLong servedEntries,
+    PageChecksums checksums) {
   public String key(SliceBlockId id) {
     return ObjectKeys.block(fileSystemUuid, id.slice(), id.index(), id.length());
   }

@@ -2,16 +2,21 @@ package io.curvefs.client.file.object;
 
 import io.curvefs.client.file.ServedData;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileSpan;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.ReadReply;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.FileSpans;
 import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.OptionalLong;
+import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -19,6 +24,11 @@ import org.slf4j.LoggerFactory;
 /** Passes the events of an open file in a bucket to its {@link ServedExtents}. Thread-safe. */
 final class ServedDataTracker implements ServedData {
   private static final Logger log = LoggerFactory.getLogger(ServedDataTracker.class);
+
+  /** The response to an open has the extents of this much. */
+  private static final long BYTES_KNOWN_AT_OPEN = 4L * ChunkLayout.CHUNK_BYTES;
+
+  private static final int CHUNKS_PER_REQUEST = 64;
 
   private final ObjectIoContext store;
   private final InodeId inode;
@@ -44,12 +54,24 @@ final class ServedDataTracker implements ServedData {
 
   @Override
   public void start(boolean hasPages) {
-    if (!written.tryTrackServed()) {
-      return;
+    if (written.tryTrackServed()) {
+      if (hasPages) {
+        served.onServedUnseen();
+      }
+      recordOpenedVersion(hasPages);
     }
-    if (hasPages) {
+  }
+
+  @Override
+  public void inherit(long pagesVersion) {
+    if (written.tryTrackServed()) {
       served.onServedUnseen();
+      recordOpenedVersion(false); // its extents may be newer than the pages
     }
+    served.onInherited(pagesVersion);
+  }
+
+  private void recordOpenedVersion(boolean hasPages) {
     Attributes known = store.namespace().lastCached(inode);
     if (known == null) {
       return;
@@ -59,6 +81,9 @@ final class ServedDataTracker implements ServedData {
     boolean hasAppends = written.overlay().hasUncommittedAppends();
     if (hasPages) {
       recordCachedChunks(version, hasAppends ? known.length() : Long.MAX_VALUE);
+      if (known.length() > BYTES_KNOWN_AT_OPEN) {
+        store.flushes().execute(() -> recordOtherChunks(version, known.length()));
+      }
     }
     if (!hasAppends) {
       onEndsAt(known.lengthWithPending(), version);
@@ -82,6 +107,47 @@ final class ServedDataTracker implements ServedData {
             });
   }
 
+  /** Fetches the bases of the pages that the kernel may have had before the open. */
+  private void recordOtherChunks(long openedAt, long length) {
+    int end = ChunkLayout.chunkCount(length);
+    try {
+      for (int first = 0; first < end && served.isTracked(); first += CHUNKS_PER_REQUEST) {
+        if (!tryRecordChunks(openedAt, first, Math.min(end, first + CHUNKS_PER_REQUEST), length)) {
+          return;
+        }
+      }
+    } catch (ErrorCodeException e) {
+      log.debug("inode {}: cannot get the bases of its cached pages: {}", inode, e.getMessage());
+    }
+  }
+
+  private boolean tryRecordChunks(long openedAt, int first, int end, long length)
+      throws ErrorCodeException {
+    Map<Integer, List<Extent>> extents = new TreeMap<>();
+    for (int index = first; index < end; index++) { // first, because a commit moves them
+      extents.put(index, new ArrayList<>(written.overlay().pendingExtents(index, false).extents()));
+    }
+    ReadReply reply = store.meta().reads().chunks(inode, first, end - first);
+    for (IndexedChunk chunk : reply.getChunksList()) {
+      extents
+          .computeIfAbsent(chunk.getIndex(), index -> new ArrayList<>())
+          .addAll(0, chunk.getChunk().getExtentsList());
+    }
+    long version = reply.getInodes(0).getDataVersion();
+    List<RangeMap.Part<WriteOrigin>> bases = new ArrayList<>();
+    extents.forEach(
+        (index, all) -> {
+          long bytes =
+              Math.min(ChunkLayout.CHUNK_BYTES, length - (long) index * ChunkLayout.CHUNK_BYTES);
+          for (Extent extent : VisibleExtents.of(all).withHoles(0, (int) bytes)) {
+            FileSpan span = FileSpans.of(index, extent);
+            WriteOrigin base = WriteOrigin.of(index, extent, version);
+            bases.add(new RangeMap.Part<>(span.getBegin(), span.getEnd(), base));
+          }
+        });
+    return served.tryAddCached(bases, openedAt, version);
+  }
+
   @Override
   public void stop() {
     written.stopTrackingServed();
@@ -95,6 +161,21 @@ final class ServedDataTracker implements ServedData {
   @Override
   public void onChangedElsewhere(FileSpan span, long version, boolean isCertain) {
     served.onChangedElsewhere(span, version, isCertain);
+  }
+
+  @Override
+  public void onOtherWriter() {
+    served.onOtherWriter();
+  }
+
+  @Override
+  public boolean hasTooManyBases() {
+    return served.hasTooManyBases();
+  }
+
+  @Override
+  public void onPagesDropped(long version) {
+    served.onPagesDropped(version);
   }
 
   @Override
@@ -117,6 +198,7 @@ final class ServedDataTracker implements ServedData {
   @Override
   public void onReplaced(FileSpan span, long version) {
     served.onServed(span, WriteOrigin.UNKNOWN, version);
+    written.overlay().checksums().remove(span.getBegin(), span.getEnd());
   }
 
   @Override

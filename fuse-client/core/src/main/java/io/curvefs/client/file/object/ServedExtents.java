@@ -31,12 +31,15 @@ import org.jspecify.annotations.Nullable;
  * </b> Another mount's change only marks the entry, and the next read replaces it.
  */
 final class ServedExtents {
-  /** Beyond this, all but the uncommitted ranges become unknown. An entry takes about 200 bytes. */
-  private static final int ENTRIES_MAX = 1 << 15;
+  /**
+   * Beyond this, all but the uncommitted ranges become unknown. If another mount writes to the
+   * file, the kernel drops its pages first. An entry takes about 200 bytes.
+   */
+  private static final int ENTRIES_MAX = 1 << 17;
 
   /**
-   * While the files of a mount have more than this together, each may have only a few, unless
-   * another mount has overwritten a part of it. At twice this, that is no exception either.
+   * While the files of a mount have more than this together, each may have only a few. At twice
+   * this, no file waits for a drop of its pages.
    */
   private static final int MOUNT_ENTRIES_MAX = 1 << 18;
 
@@ -139,6 +142,10 @@ final class ServedExtents {
   @GuardedBy("this")
   private long servedVersion;
 
+  /** The kernel's pages include all changes of other mounts up to this data version, if not 0. */
+  @GuardedBy("this")
+  private long pagesVersion;
+
   /** The versions of the last change of another mount, and of the last one that is synced. */
   @GuardedBy("this")
   private long changedVersion;
@@ -170,6 +177,7 @@ final class ServedExtents {
     clear();
     hasForgotten = false;
     hasOtherWriter = false;
+    pagesVersion = 0;
   }
 
   /** Forgets everything, as after a loss of uncommitted data. */
@@ -184,6 +192,32 @@ final class ServedExtents {
   /** Records that this host may have been served data that no entry describes. */
   synchronized void onServedUnseen() {
     hasForgotten = true;
+  }
+
+  @GuardedBy("this")
+  private int entriesMax() {
+    return mountEntries.get() > MOUNT_ENTRIES_MAX ? FEW_ENTRIES : ENTRIES_MAX;
+  }
+
+  @GuardedBy("this")
+  private boolean isOverLimit() {
+    return entries.size() - entriesKept > entriesMax();
+  }
+
+  /** See {@link ServedData#hasTooManyBases}. */
+  synchronized boolean hasTooManyBases() {
+    return hasOtherWriter && isOverLimit();
+  }
+
+  /**
+   * Forgets the bases of the dropped pages. Any that was served or written since is newer. {@link
+   * #pagesVersion} stays, because an old kernel may still have queued some for write-back.
+   */
+  synchronized void onPagesDropped(long version) {
+    hasForgotten = true;
+    Entry forgotten = Entry.UNKNOWN.with(WriteOrigin.UNKNOWN, version);
+    update(FileSpans.ALL, entry -> entry.since < version ? forgotten : entry);
+    entriesKept = Math.min(entries.size(), entriesMax());
   }
 
   /** Forgets all bases of committed data, but not which ranges are overwritten, if they are few. */
@@ -212,10 +246,8 @@ final class ServedExtents {
       return;
     }
     int before = entries.size();
-    boolean isScarce = mountEntries.get() > (hasOtherWriter ? 2L : 1L) * MOUNT_ENTRIES_MAX;
-    int entriesMax = isScarce ? FEW_ENTRIES : ENTRIES_MAX;
-    if (before - entriesKept > entriesMax) {
-      forgetCommitted(entriesMax);
+    if (isOverLimit() && (!hasOtherWriter || mountEntries.get() > 2L * MOUNT_ENTRIES_MAX)) {
+      forgetCommitted(entriesMax());
     }
     entries.update(span.getBegin(), span.getEnd(), change);
     if (entries.size() != before) {
@@ -241,6 +273,28 @@ final class ServedExtents {
     for (Extent extent : extents) {
       onServed(FileSpans.of(chunk, extent), WriteOrigin.of(chunk, extent, version), version);
     }
+  }
+
+  /**
+   * Records the extents that the kernel's pages had at a data version, where no base is known.
+   *
+   * @return false if they may be others, or if no more should be recorded
+   */
+  synchronized boolean tryAddCached(List<Part<WriteOrigin>> bases, long openedAt, long version) {
+    if (pagesVersion != openedAt
+        || own.unchangedSince(openedAt) < version
+        || entries.size() + bases.size() > entriesMax() / 2) {
+      return false;
+    }
+    for (Part<WriteOrigin> base : bases) {
+      update(
+          FileSpans.of(base.begin(), base.end()),
+          entry ->
+              entry.base.slice() == null && entry.since <= version
+                  ? entry.with(base.value(), version)
+                  : entry);
+    }
+    return true;
   }
 
   /** Records data of which the extents are not known. */
@@ -276,7 +330,7 @@ final class ServedExtents {
         if (replaces(kind, part.value(), mayBeServed)) {
           bases.add(new Part<>(part.begin(), part.end(), WriteOrigin.NONE));
         } else if (part.value().since != DIRTY) {
-          bases.add(new Part<>(part.begin(), part.end(), part.value().baseAt(marked)));
+          bases.add(new Part<>(part.begin(), part.end(), baseOf(part.value(), kind, marked)));
         }
       }
       update(
@@ -289,6 +343,14 @@ final class ServedExtents {
                       .with(unwatched));
     }
     return bases;
+  }
+
+  /** A forgotten range may have lost its marks too, so a mapped page does not rely on them. */
+  @GuardedBy("this")
+  private WriteOrigin baseOf(Entry entry, WriteKind kind, long marked) {
+    return kind == WriteKind.MAPPED && entry.base.slice() == null && pagesVersion > 0
+        ? entry.base.at(pagesVersion)
+        : entry.baseAt(marked);
   }
 
   /** Like {@link #onWritten}, for a write whose bytes become the next base at once, as a copy. */
@@ -437,6 +499,18 @@ final class ServedExtents {
   synchronized void onOpenedAt(long version) {
     own.startAt(version);
     servedVersion = Math.max(servedVersion, version);
+    pagesVersion = version;
+  }
+
+  /** See {@link ServedData#inherit}. */
+  synchronized void onInherited(long version) {
+    if (version > 0 && (pagesVersion == 0 || version < pagesVersion)) {
+      pagesVersion = version;
+    }
+  }
+
+  synchronized long pagesVersion() {
+    return pagesVersion;
   }
 
   /** See {@link OwnVersions#unchangedSince}. */
@@ -462,6 +536,14 @@ final class ServedExtents {
             entry.base.version() < version && entry.change.compareTo(change) < 0
                 ? entry.with(change, entry.isSynced)
                 : entry);
+  }
+
+  synchronized void onOtherWriter() {
+    hasOtherWriter = true;
+  }
+
+  synchronized boolean hasOtherWriter() {
+    return hasOtherWriter;
   }
 
   synchronized void onSyncedElsewhere() {

@@ -136,6 +136,7 @@ public final class UncommittedFileWrites {
   void stopTrackingServed() {
     synchronized (lock) {
       overlay.served.setTracked(false);
+      overlay.checksums().remove(0, Long.MAX_VALUE);
     }
   }
 

@@ -12,12 +12,18 @@ import org.jspecify.annotations.Nullable;
  *     #UNKNOWN}
  * @param sliceStart the file offset of the slice's first byte
  * @param version the data includes all changes of other mounts up to this data version
+ * @param mapped null unless this is the base of a write through a mapping
  */
-record WriteOrigin(@Nullable Extent slice, long sliceStart, long version) {
+record WriteOrigin(
+    @Nullable Extent slice, long sliceStart, long version, @Nullable MappedPages mapped) {
   /** The write repeats nothing, and replaces all its bytes. */
   static final WriteOrigin NONE = new WriteOrigin(null, 0, Long.MAX_VALUE);
 
   static final WriteOrigin UNKNOWN = new WriteOrigin(null, 0, 0);
+
+  WriteOrigin(@Nullable Extent slice, long sliceStart, long version) {
+    this(slice, sliceStart, version, null);
+  }
 
   /** The data is in no object, but this mount may have a copy; see {@link CopiedRanges}. */
   static WriteOrigin copy(long version) {
@@ -40,7 +46,11 @@ record WriteOrigin(@Nullable Extent slice, long sliceStart, long version) {
   }
 
   WriteOrigin at(long dataVersion) {
-    return new WriteOrigin(slice, sliceStart, dataVersion);
+    return new WriteOrigin(slice, sliceStart, dataVersion, mapped);
+  }
+
+  WriteOrigin with(@Nullable MappedPages pages) {
+    return new WriteOrigin(slice, sliceStart, version, pages);
   }
 
   /** Returns the extent for a range within one chunk, or null if there is none. */

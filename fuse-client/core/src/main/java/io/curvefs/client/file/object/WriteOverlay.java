@@ -4,6 +4,7 @@ import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.file.AttributesToCommit;
+import io.curvefs.client.file.PageChecksums;
 import io.curvefs.client.file.WriteKind;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.id.SliceId;
@@ -46,6 +47,8 @@ public final class WriteOverlay {
 
   /** Incremented whenever the pending blocks change in a way that readers can see. */
   private long generation;
+
+  private final PageChecksums.FileChecksums checksums;
 
   /** The time of the last write, or of the last attribute change attached to it. */
   private Timestamp changed = Timestamp.getDefaultInstance();
@@ -101,6 +104,7 @@ public final class WriteOverlay {
     this.lock = lock;
     this.bootNanos = store.scheduler()::bootNanos;
     this.served = new ServedExtents(store.servedEntries());
+    this.checksums = store.checksums().new FileChecksums();
   }
 
   // ---- changes ----
@@ -121,21 +125,34 @@ public final class WriteOverlay {
       due = active.append(offset, src, length, append.mayContinue(), pages);
       if (served.isTracked()) {
         served.onAppended(offset, length, append.shownAt());
+        checksums.remove(
+            Math.min(offset, append.isShown() ? append.shownAt() : offset), Long.MAX_VALUE);
       }
     } else {
-      due =
-          active.put(
-              offset,
-              src,
-              length,
-              served.onWritten(offset, offset + length, kind, bootNanos),
-              pages);
+      due = active.put(offset, src, length, takeBases(offset, src, length, kind), pages);
     }
     endsLine = append != null && src.get(src.position() - 1) == '\n';
     writtenEnd = Math.max(writtenEnd, offset + length);
     changed = store.clock().now();
     mtime = changed;
     return due;
+  }
+
+  /** Returns the bases of a write, which replaces them. */
+  private List<RangeMap.Part<WriteOrigin>> takeBases(
+      long offset, ByteBuffer src, int length, WriteKind kind) {
+    long end = offset + length;
+    List<RangeMap.Part<WriteOrigin>> bases = served.onWritten(offset, end, kind, bootNanos);
+    if (!served.isTracked()) {
+      return bases;
+    }
+    MappedPages mapped = kind == WriteKind.MAPPED ? new MappedPages(checksums, offset, end) : null;
+    checksums.onWritten(offset, src.slice(src.position(), length), kind);
+    return mapped == null
+        ? bases
+        : bases.stream()
+            .map(part -> new RangeMap.Part<>(part.begin(), part.end(), part.value().with(mapped)))
+            .toList();
   }
 
   void recover(List<PendingBlock> blocks) {
@@ -217,6 +234,11 @@ public final class WriteOverlay {
     return served;
   }
 
+  /** The result needs no lock. */
+  PageChecksums.FileChecksums checksums() {
+    return checksums;
+  }
+
   /** Starts to track the served data, which includes the writes that are uncommitted now. */
   void trackServed() {
     assert Thread.holdsLock(lock);
@@ -291,6 +313,7 @@ public final class WriteOverlay {
     pending.remove(pending.writeThroughSuffix(), BlockState.DROPPED, store.buffer());
     active.release(store.buffer());
     served.clear();
+    checksums.remove(0, Long.MAX_VALUE);
     attributes.clear();
     publish(pending.end());
   }

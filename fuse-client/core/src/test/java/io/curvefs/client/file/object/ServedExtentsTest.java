@@ -54,6 +54,23 @@ class ServedExtentsTest {
   }
 
   @Test
+  void a_file_that_another_mount_overwrites_forgets_its_ranges_only_after_a_drop() {
+    ServedExtents file = readScattered(10_000);
+    entries.addAndGet(1 << 18);
+    assertThat(file.hasTooManyBases()).isFalse();
+    file.onOtherWriter();
+    file.onServed(FileSpans.of(30_000, 30_001), BASE, 2);
+    assertThat(file.hasTooManyBases()).isTrue();
+
+    file.onPagesDropped(2);
+
+    assertThat(file.hasTooManyBases()).isFalse();
+    assertThat(firstBase(file)).isEqualTo(WriteOrigin.UNKNOWN.at(2));
+    assertThat(file.onWritten(30_000, 30_001, WriteKind.MAPPED, () -> 0).get(0).value())
+        .isEqualTo(BASE);
+  }
+
+  @Test
   void overwritten_files_have_a_limit_too_and_keep_their_overwritten_ranges() {
     ServedExtents file = readScattered(10_000);
     file.onChangedElsewhere(FileSpans.of(0, 1), 2, true);
@@ -70,7 +87,7 @@ class ServedExtentsTest {
     ServedExtents file = readScattered(1);
     assertThat(file.onWritten(10, 11, WriteKind.REWRITE, () -> 0).get(0).value())
         .isEqualTo(WriteOrigin.NONE);
-    assertThat(readScattered(20_000).onWritten(0, 1, WriteKind.REWRITE, () -> 0).get(0).value())
+    assertThat(readScattered(70_000).onWritten(0, 1, WriteKind.REWRITE, () -> 0).get(0).value())
         .isEqualTo(WriteOrigin.UNKNOWN.at(1));
   }
 

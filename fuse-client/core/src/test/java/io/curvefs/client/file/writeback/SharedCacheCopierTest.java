@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.BlockCache;
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.client.file.PageChecksums;
 import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.file.PendingManifests;
 import io.curvefs.client.file.object.JournalPosition;
@@ -117,7 +118,8 @@ class SharedCacheCopierTest {
                 null,
                 null,
                 null,
-                new AtomicLong()));
+                new AtomicLong(),
+                new PageChecksums()));
   }
 
   @AfterEach

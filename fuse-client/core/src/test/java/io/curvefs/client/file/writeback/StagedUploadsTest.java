@@ -6,6 +6,7 @@ import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.client.file.DirtyMemoryLimiter;
+import io.curvefs.client.file.PageChecksums;
 import io.curvefs.client.file.object.FileExtentCache;
 import io.curvefs.client.file.object.ObjectIoContext;
 import io.curvefs.client.file.object.PendingBlock;
@@ -167,7 +168,8 @@ class StagedUploadsTest {
             null,
             new TailMerger(null, Scheduler.SYSTEM, Runnable::run),
             null,
-            new AtomicLong());
+            new AtomicLong(),
+            new PageChecksums());
     state =
         new UncommittedFileWrites(
             store, INODE, new FileExtentCache(null, Scheduler.SYSTEM, INODE, null));

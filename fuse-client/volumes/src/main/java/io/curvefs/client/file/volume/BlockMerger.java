@@ -141,6 +141,7 @@ final class BlockMerger {
       BlockRun current = run.part(block, block + 1);
       ByteBuffer content = slice(after, run, current);
       BounceBuffer.zeroFrom(content, base.length() - block * BLOCK);
+      written.lostBases.require(pages, block, content, base.dataVersion());
       pages.copyBlock(block, content);
       BlockRun target = written.pending.at(block);
       if (target.isHole()) {

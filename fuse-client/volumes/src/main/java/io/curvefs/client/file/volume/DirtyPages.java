@@ -5,6 +5,7 @@ import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.client.file.DirtyRanges;
 import io.curvefs.client.file.DirtyRanges.DirtyRange;
+import io.curvefs.client.file.PageChecksums;
 import io.curvefs.space.VolumeLayout;
 import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
@@ -12,6 +13,7 @@ import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.Collection;
 import java.util.Deque;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
@@ -40,6 +42,9 @@ final class DirtyPages {
 
     long repeatedVersion = Long.MAX_VALUE;
 
+    /** See {@link RepeatedBytes#lost}. The first write's base applies. */
+    final Map<Integer, LostBase> lost = new HashMap<>(0);
+
     DirtyPage(@Nullable BufferPage page) {
       this.page = page;
       this.bytes = page == null ? ByteBuffer.allocate(PAGE_BYTES) : page.buffer();
@@ -60,24 +65,54 @@ final class DirtyPages {
       if (repeats == null) {
         bytes.put(from, src, position, to - from);
         repeated.clear(from, to);
+        if (!lost.isEmpty()) {
+          lost.keySet().removeIf(block -> block * BLOCK >= from && (block + 1) * BLOCK <= to);
+        }
       } else {
+        BitSet same = findLostBases(from, to, src, position, repeats);
         int at = from;
         for (DirtyRange earlier : written.within(from, to)) {
-          putFirst(at, earlier.from(), src, position + at - from, repeats.inPage());
+          putFirst(at, earlier.from(), src, position + at - from, same);
           for (at = earlier.from(); at < earlier.to(); at++) {
-            if (!repeats.inPage().get(at) || repeated.get(at)) {
+            if (!same.get(at) || repeated.get(at)) {
               bytes.put(at, src.get(position + at - from));
             }
           }
           BitSet changed = new BitSet();
           changed.set(earlier.from(), earlier.to());
-          changed.andNot(repeats.inPage());
+          changed.andNot(same);
           repeated.andNot(changed);
         }
-        putFirst(at, to, src, position + at - from, repeats.inPage());
+        putFirst(at, to, src, position + at - from, same);
         repeatedVersion = Math.min(repeatedVersion, repeats.version());
       }
       written.add(from, to);
+    }
+
+    /**
+     * Returns all bytes that a write repeats. A lost base may be an earlier write that this page
+     * still has; the others are recorded.
+     */
+    private BitSet findLostBases(
+        int from, int to, ByteBuffer src, int position, RepeatedBytes repeats) {
+      BitSet same = repeats.lost().isEmpty() ? repeats.inPage() : (BitSet) repeats.inPage().clone();
+      repeats
+          .lost()
+          .forEach(
+              (block, base) -> {
+                int begin = block * BLOCK;
+                List<DirtyRange> earlier = written.within(begin, begin + BLOCK);
+                if (earlier.size() == 1
+                    && earlier.get(0).length() == BLOCK
+                    && base.checksum() == PageChecksums.of(bytes.slice(begin, BLOCK))) {
+                  for (int at = Math.max(from, begin); at < Math.min(to, begin + BLOCK); at++) {
+                    same.set(at, bytes.get(at) == src.get(position + at - from));
+                  }
+                } else if (begin < to && begin + BLOCK > from) {
+                  lost.putIfAbsent(block, base);
+                }
+              });
+      return same;
     }
 
     private void putFirst(int from, int to, ByteBuffer src, int position, BitSet repeats) {
@@ -165,9 +200,9 @@ final class DirtyPages {
           DirtyPage older = pages.putIfAbsent(number, page);
           if (older != null) {
             RepeatedBytes repeats =
-                page.repeated.isEmpty()
+                page.repeated.isEmpty() && page.lost.isEmpty()
                     ? null
-                    : new RepeatedBytes(page.repeated, page.repeatedVersion);
+                    : new RepeatedBytes(page.repeated, page.repeatedVersion, page.lost);
             for (DirtyRange range : page.written.all()) {
               older.put(range.from(), range.to(), page.bytes, range.from(), repeats);
             }
@@ -199,6 +234,12 @@ final class DirtyPages {
       previous = ranges;
     }
     putAll(previous, spare);
+    DirtyPage split = tail.get(from / PAGE_BYTES);
+    DirtyPage rest = pages.get(from / PAGE_BYTES);
+    if (split != null && rest != null && !split.lost.isEmpty()) {
+      rest.lost.putAll(split.lost);
+      rest.repeatedVersion = -1;
+    }
     return spare;
   }
 
@@ -342,7 +383,15 @@ final class DirtyPages {
   boolean isWhole(long block) {
     int begin = withinPage(block);
     int repeated = pageOf(block).repeated.nextSetBit(begin);
-    return (repeated < 0 || repeated >= begin + BLOCK) && isAllWritten(block);
+    return (repeated < 0 || repeated >= begin + BLOCK)
+        && isAllWritten(block)
+        && lostBase(block) == null;
+  }
+
+  /** Returns null unless a mapping has written to a block without its base. */
+  @Nullable LostBase lostBase(long block) {
+    DirtyPage page = pages.get(block / PAGE_BLOCKS);
+    return page == null ? null : page.lost.get((int) (block % PAGE_BLOCKS));
   }
 
   Overwrite overwriteOf(long block) {

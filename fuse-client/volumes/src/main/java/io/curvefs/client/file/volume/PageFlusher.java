@@ -202,7 +202,7 @@ final class PageFlusher {
       if (!pages.isWhole(block)
           && !(pages.isAllWritten(block)
               && served.isUnchanged(pages.repeatedVersion(block), version.dataVersion()))) {
-        fill(block, run, fileValid);
+        fill(block, run, fileValid, version);
       }
     }
   }
@@ -268,7 +268,7 @@ final class PageFlusher {
     for (MappedRun place : locate(from, to)) {
       BlockRun run = place.run;
       if (run.isHole()) {
-        writeNew(run, place.version.length());
+        writeNew(run, place.version);
       } else if (place.ownership.session == null) {
         overwrite(place);
       } else {
@@ -370,14 +370,15 @@ final class PageFlusher {
    * Reads the unwritten part of a block into its page. May run on any thread, but only on one at a
    * time per block.
    */
-  private void fill(long block, BlockRun where, long fileValid) throws IOException {
+  private void fill(long block, BlockRun where, long fileValid, BlockMapCache.FileVersion version)
+      throws IOException {
     long valid = where.isHole() ? 0 : fileValid - block * BLOCK;
-    if (valid <= 0) {
-      pages.fill(block, ZEROS);
-      return;
+    ByteBuffer before = ZEROS;
+    if (valid > 0) {
+      before = store.devices().read(where.part(block, block + 1).range());
+      BounceBuffer.zeroFrom(before, valid);
     }
-    ByteBuffer before = store.devices().read(where.part(block, block + 1).range());
-    BounceBuffer.zeroFrom(before, valid);
+    written.lostBases.require(pages, block, before.slice(0, BLOCK), version.dataVersion());
     pages.fill(block, before);
   }
 
@@ -425,9 +426,9 @@ final class PageFlusher {
     return Objects.requireNonNull(takenLast).part(used);
   }
 
-  private void writeNew(BlockRun hole, long committedLength) throws IOException {
+  private void writeNew(BlockRun hole, BlockMapCache.FileVersion version) throws IOException {
     if (readyBlocks < hole.count()) {
-      takeEarmarked(hole, committedLength);
+      takeEarmarked(hole, version.length());
     }
     ReservedRanges blocks = use(hole.count());
     taken.add(blocks);
@@ -438,7 +439,7 @@ final class PageFlusher {
     for (long block = hole.fileBlock(); block < hole.end(); block++) {
       if (!pages.isWhole(block)) {
         written.markPadded(block);
-        fill(block, hole, 0);
+        fill(block, hole, 0, version);
       }
     }
     BlockOwnership reserved = new BlockOwnership(blocks.session(), 0);

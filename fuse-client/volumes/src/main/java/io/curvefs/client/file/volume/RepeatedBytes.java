@@ -2,6 +2,7 @@ package io.curvefs.client.file.volume;
 
 import java.nio.ByteBuffer;
 import java.util.BitSet;
+import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -10,8 +11,13 @@ import org.jspecify.annotations.Nullable;
  *
  * @param inPage their offsets in the page
  * @param version the served data includes all changes of other mounts up to this data version
+ * @param lost the mapped blocks of which those bytes are not known, by their index in the page
  */
-record RepeatedBytes(BitSet inPage, long version) {
+record RepeatedBytes(BitSet inPage, long version, Map<Integer, LostBase> lost) {
+  RepeatedBytes(BitSet inPage, long version) {
+    this(inPage, version, Map.of());
+  }
+
   /** Examines a write within one page, at the moment at which it is buffered. */
   @FunctionalInterface
   interface Finder {

@@ -1,6 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.file.OtherWrites;
 import io.curvefs.client.file.StrandedWrites;
 import io.curvefs.client.file.cached.VolumeFileVersion;
 import io.curvefs.client.meta.Attributes;
@@ -83,6 +84,11 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   @Override
   public Attributes attributes(InodeId inode) throws ErrorCodeException {
     return namespace.freshAttributes(inode);
+  }
+
+  @Override
+  public OtherWrites otherWrites(InodeId inode, StrandedWrites writes) throws ErrorCodeException {
+    return writes.otherWrites(meta, inode);
   }
 
   @Override

@@ -2,6 +2,7 @@ package io.curvefs.client.file.volume;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.file.AppendPart;
+import io.curvefs.client.file.PageChecksums;
 import io.curvefs.client.file.ServedData;
 import io.curvefs.client.file.WriteKind;
 import io.curvefs.client.file.object.CopiedRanges;
@@ -15,7 +16,9 @@ import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.util.ArrayList;
 import java.util.BitSet;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -37,6 +40,7 @@ final class ServedBytes implements ServedData {
   private final CopiedRanges ranges;
 
   private final ServedCopies.FileCopies copies;
+  private final PageChecksums.FileChecksums checksums;
   private volatile boolean isTracked;
 
   /** The data version at which the tracking began, or -1 if it is unknown. */
@@ -75,11 +79,13 @@ final class ServedBytes implements ServedData {
       VolumeMetadataClient meta,
       InodeId inode,
       CopiedRanges ranges,
-      ServedCopies.FileCopies copies) {
+      ServedCopies.FileCopies copies,
+      PageChecksums.FileChecksums checksums) {
     this.meta = meta;
     this.inode = inode;
     this.ranges = ranges;
     this.copies = copies;
+    this.checksums = checksums;
   }
 
   // ---- descriptors ----
@@ -103,6 +109,14 @@ final class ServedBytes implements ServedData {
         ranges.onOpenedAt(firstVersion);
         onEndsAt(known.length(), firstVersion);
       }
+    }
+  }
+
+  @Override
+  public void inherit(long pagesVersion) {
+    start(true);
+    synchronized (this) {
+      ranges.onInherited(pagesVersion);
     }
   }
 
@@ -145,6 +159,7 @@ final class ServedBytes implements ServedData {
     reads.clear();
     ranges.clear();
     copies.remove(0, Long.MAX_VALUE);
+    checksums.remove(0, Long.MAX_VALUE);
   }
 
   @Override
@@ -181,7 +196,11 @@ final class ServedBytes implements ServedData {
     FileSpan span = FileSpans.of(begin, begin + data.remaining());
     if (!reads.remove(read)) {
       ranges.forget(span);
-    } else if (isAllZeros(data)) {
+      checksums.remove(begin, span.getEnd());
+      return;
+    }
+    checksums.onRead(begin, data);
+    if (isAllZeros(data)) {
       copies.remove(begin, span.getEnd());
       ranges.onZeros(span, version);
     } else {
@@ -215,18 +234,21 @@ final class ServedBytes implements ServedData {
     }
     spoilReads(FileSpans.of(offset, end));
     List<BasedPart> parts = ranges.onWritten(offset, end, kind);
-    RepeatedBytes repeated = parts.isEmpty() ? null : compare(offset, data, parts);
+    RepeatedBytes repeated = parts.isEmpty() ? null : compare(offset, data, parts, kind);
+    checksums.onWritten(offset, data, kind);
     copies.put(offset, data, kind != WriteKind.PLAIN); // direct writes of whole blocks need no copy
     return repeated;
   }
 
   @GuardedBy("this")
-  private @Nullable RepeatedBytes compare(long offset, ByteBuffer data, List<BasedPart> parts) {
+  private @Nullable RepeatedBytes compare(
+      long offset, ByteBuffer data, List<BasedPart> parts, WriteKind kind) {
     long page = offset - offset % DirtyPages.PAGE_BYTES;
     long[] same = new long[(int) (offset - page + data.remaining() + Long.SIZE - 1) / Long.SIZE];
     ByteBuffer written = data.slice().order(ByteOrder.LITTLE_ENDIAN);
     ByteBuffer copy = ByteBuffer.allocate(Math.min(BLOCK, data.remaining()));
     long version = Long.MAX_VALUE;
+    Map<Integer, LostBase> lost = new HashMap<>(0);
     for (BasedPart part : parts) {
       for (long at = part.begin(); at < part.end(); ) {
         int count = (int) Math.min(part.end() - at, BLOCK - at % BLOCK);
@@ -242,12 +264,17 @@ final class ServedBytes implements ServedData {
           version = Math.min(version, part.version());
         } else {
           ranges.onBaseMissing(at, at + count);
+          long since = Math.max(part.version(), ranges.pagesVersion());
+          if (kind == WriteKind.MAPPED && since > 0) {
+            lost.put((int) (at - page) / BLOCK, new LostBase(checksums.get(at, at + 1)[0], since));
+            version = Math.min(version, since);
+          }
         }
         at += count;
       }
     }
     BitSet inPage = BitSet.valueOf(same);
-    return inPage.isEmpty() ? null : new RepeatedBytes(inPage, version);
+    return inPage.isEmpty() && lost.isEmpty() ? null : new RepeatedBytes(inPage, version, lost);
   }
 
   /** Sets a bit for each byte of the base that the data has too. Both are little-endian. */
@@ -296,6 +323,7 @@ final class ServedBytes implements ServedData {
     if (tracksOrDiscards()) {
       spoilReads(FileSpans.around(span, shown));
       ranges.onAppended(span, shown);
+      checksums.remove(FileSpans.around(span, shown).getBegin(), Long.MAX_VALUE);
     }
   }
 
@@ -305,6 +333,7 @@ final class ServedBytes implements ServedData {
     if (tracksOrDiscards()) {
       spoilReads(span);
       copies.remove(span.getBegin(), span.getEnd());
+      checksums.remove(span.getBegin(), span.getEnd());
       ranges.forget(span); // a read of a later version would otherwise keep its base
       ranges.onZeros(span, after.dataVersion());
     }
@@ -351,6 +380,25 @@ final class ServedBytes implements ServedData {
   }
 
   @Override
+  public synchronized void onOtherWriter() {
+    ranges.onOtherWriter();
+  }
+
+  synchronized boolean hasOtherWriter() {
+    return ranges.hasOtherWriter();
+  }
+
+  @Override
+  public synchronized boolean hasTooManyBases() {
+    return ranges.hasTooManyBases();
+  }
+
+  @Override
+  public synchronized void onPagesDropped(long version) {
+    ranges.onPagesDropped(version);
+  }
+
+  @Override
   public synchronized void onSyncedElsewhere() {
     ranges.onSyncedElsewhere();
   }
@@ -367,6 +415,7 @@ final class ServedBytes implements ServedData {
   public synchronized void onReplaced(FileSpan span, long version) {
     spoilReads(span);
     ranges.forget(span);
+    checksums.remove(span.getBegin(), span.getEnd());
   }
 
   /** Reads leave out repeated bytes, so only the kernel's pages can hide the change. */

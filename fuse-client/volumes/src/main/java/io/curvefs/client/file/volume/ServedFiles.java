@@ -1,6 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.file.PageChecksums;
 import io.curvefs.client.file.object.CopiedRanges;
 import io.curvefs.id.InodeId;
 import java.util.Iterator;
@@ -20,6 +21,7 @@ final class ServedFiles {
 
   private final VolumeMetadataClient meta;
   private final ServedCopies copies;
+  private final PageChecksums checksums = new PageChecksums();
   private final AtomicLong ranges = new AtomicLong();
 
   @GuardedBy("this")
@@ -34,7 +36,12 @@ final class ServedFiles {
     ServedBytes kept = closed.remove(inode);
     return kept != null
         ? kept
-        : new ServedBytes(meta, inode, new CopiedRanges(ranges), copies.new FileCopies());
+        : new ServedBytes(
+            meta,
+            inode,
+            new CopiedRanges(ranges),
+            copies.new FileCopies(),
+            checksums.new FileChecksums());
   }
 
   synchronized void close(InodeId inode, ServedBytes served) {

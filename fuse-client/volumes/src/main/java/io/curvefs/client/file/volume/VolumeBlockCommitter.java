@@ -92,7 +92,12 @@ final class VolumeBlockCommitter {
     this.committed = committed;
     this.served = served;
     this.blocks =
-        new WrittenBlocks(store, committed, pending, new OverwrittenBlocks(inode, committed));
+        new WrittenBlocks(
+            store,
+            committed,
+            pending,
+            new OverwrittenBlocks(inode, committed),
+            new LostBaseCheck(store.meta(), inode, served));
   }
 
   WrittenBlocks blocks() {

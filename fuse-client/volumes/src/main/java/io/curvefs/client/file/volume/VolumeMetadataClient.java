@@ -2,6 +2,7 @@ package io.curvefs.client.file.volume;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.file.AttributesToCommit;
+import io.curvefs.client.file.OtherWrites;
 import io.curvefs.client.file.StrandedWrites;
 import io.curvefs.client.file.cached.VolumeFileVersion;
 import io.curvefs.client.meta.Attributes;
@@ -31,6 +32,9 @@ interface VolumeMetadataClient {
 
   /** Fetches the current attributes with one request. */
   Attributes attributes(InodeId inode) throws ErrorCodeException;
+
+  /** See {@link StrandedWrites#otherWrites}. */
+  OtherWrites otherWrites(InodeId inode, StrandedWrites writes) throws ErrorCodeException;
 
   /** See {@link StrandedWrites#versionIfUntouched}. */
   OptionalLong versionIfUntouched(InodeId inode, StrandedWrites writes) throws ErrorCodeException;

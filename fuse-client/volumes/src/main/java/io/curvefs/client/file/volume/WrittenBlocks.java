@@ -26,6 +26,7 @@ final class WrittenBlocks {
   final BlockRunMap pending;
 
   final OverwrittenBlocks overwritten;
+  final LostBaseCheck lostBases;
 
   private final VolumeIoContext store;
   private final BlockMapCache committed;
@@ -53,11 +54,13 @@ final class WrittenBlocks {
       VolumeIoContext store,
       BlockMapCache committed,
       BlockRunMap pending,
-      OverwrittenBlocks overwritten) {
+      OverwrittenBlocks overwritten,
+      LostBaseCheck lostBases) {
     this.store = store;
     this.committed = committed;
     this.pending = pending;
     this.overwritten = overwritten;
+    this.lostBases = lostBases;
   }
 
   void mergeAtCommit(long block) {

@@ -2,6 +2,7 @@ package io.curvefs.client.file.volume;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.file.OtherWrites;
 import io.curvefs.client.file.StrandedWrites;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
@@ -225,6 +226,11 @@ class FakeVolumeMeta implements VolumeMetadataClient {
         now <= writes.version()
             || writes.spans().stream().noneMatch(span -> FileSpans.overlap(span, changedByOthers));
     return isUntouched ? OptionalLong.of(now) : OptionalLong.empty();
+  }
+
+  @Override
+  public OtherWrites otherWrites(InodeId inode, StrandedWrites writes) {
+    return versionIfUntouched(inode, writes).isPresent() ? OtherWrites.NONE : OtherWrites.RECORDED;
   }
 
   @Override

@@ -120,6 +120,52 @@ class RepeatedBytesTest {
     on.assertHolds(expected);
   }
 
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void an_evicted_copy_needs_no_notice_to_tell_whether_its_page_has_changed(boolean isSamePage)
+      throws IOException {
+    create(2 * VolumeFixture.COPIED_BYTES_MAX);
+    on.file.served().start(false);
+    byte[] page = Arrays.copyOf(readPages(on.file, 0, 2 * VolumeFixture.COPIED_BYTES_MAX), 4096);
+    for (int i = 0; i < 2; i++) { // the second base is the first write, which is not committed
+      page[0]++;
+      writeBack(on.file, 0, page);
+      readPages(on.file, 4096, 2 * VolumeFixture.COPIED_BYTES_MAX - 4096);
+    }
+    VolumeFile other = on.openElsewhere();
+    int theirs = isSamePage ? 100 : 4096;
+    other.write(theirs, ByteBuffer.wrap(filled(1, 9)));
+    other.flush();
+
+    if (isSamePage) {
+      assertThatThrownBy(on.file::flush).hasMessageContaining("was dropped");
+    } else {
+      on.file.flush();
+    }
+    byte[] expected = filled(8192, 1);
+    expected[0] = (byte) (isSamePage ? 1 : 3);
+    expected[theirs] = 9;
+    on.assertHolds(expected);
+  }
+
+  @Test
+  void a_sole_writer_overwrites_a_page_whose_copy_was_evicted_in_place_without_a_read()
+      throws IOException {
+    create(2 * VolumeFixture.COPIED_BYTES_MAX);
+    on.file.served().start(false);
+    byte[] page = Arrays.copyOf(readPages(on.file, 0, 2 * VolumeFixture.COPIED_BYTES_MAX), 4096);
+    List<BlockRun> blocks = on.meta.blocksOf(INODE);
+    on.device.forget();
+
+    page[0]++;
+    writeBack(on.file, 0, page);
+    on.file.flush();
+
+    assertThat(on.device.reads()).isEmpty();
+    assertThat(on.meta.blocksOf(INODE)).isEqualTo(blocks);
+    on.assertHolds(page);
+  }
+
   @Test
   void a_mapped_page_does_not_repeat_an_append_that_has_moved() throws IOException {
     create(10);
