@@ -67,7 +67,11 @@ public final class ObjectStoreException extends IOException {
 
   /** Returns the message without request ids, so that equal failures have equal texts. */
   public String reason() {
-    String message = String.valueOf(getMessage());
+    return withoutRequestIds(String.valueOf(getMessage()));
+  }
+
+  /** Does the same for the message of another exception, which may quote one of these. */
+  public static String withoutRequestIds(String message) {
     int ids = message.lastIndexOf(REQUEST_IDS);
     return ids < 0 ? message : message.substring(0, ids);
   }

@@ -46,6 +46,13 @@ final class BucketWarnings {
     List<String> warnings = new ArrayList<>();
     ObjectStoreConfig store = fileSystem.getObjectStore();
     LifecycleRuleProblem.of(fileSystem, rules.getHarmfulLifecycleRule()).ifPresent(warnings::add);
+    if (rules.getLifecycleRulesDenied()) {
+      warnings.add(
+          ("the lifecycle rules of bucket %s are not checked, because the keys may not read them. A"
+                  + " rule that expires objects would destroy the file system unnoticed: allow"
+                  + " s3:GetLifecycleConfiguration; see 'Permissions' in docs/operating/s3.md")
+              .formatted(store.getBucket()));
+    }
     String storageClass = store.getOptions().getStorageClass();
     String minimum = MINIMUM_CHARGES.get(storageClass.toUpperCase(Locale.ROOT));
     if (minimum != null) {

@@ -225,7 +225,9 @@ class BucketRequestOptionsTest extends InspectionFixture {
             throw new S3ErrorResponse(403, "AccessDenied");
           }
         });
-    assertThat(warningsWith(name, "")).isEmpty();
+    assertThat(warningsWith(name, ""))
+        .contains("s3:GetLifecycleConfiguration")
+        .doesNotContain("is versioned");
   }
 
   private String warningsWith(String name, String lifecycleRules) {

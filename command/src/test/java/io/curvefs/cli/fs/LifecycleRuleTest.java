@@ -80,6 +80,23 @@ class LifecycleRuleTest extends InspectionFixture {
   }
 
   @Test
+  void keys_that_may_not_read_the_rules_work_but_cause_a_warning() {
+    s3.beforeRequest(
+        request -> {
+          if (request.query().containsKey("lifecycle")) {
+            throw new S3ErrorResponse(403, "AccessDenied");
+          }
+        });
+
+    Said created = createRuled("blind");
+
+    assertThat(created.exit()).isZero();
+    assertThat(created.err()).contains("not checked", "s3:GetLifecycleConfiguration");
+    s3.beforeRequest(request -> {});
+    assertThat(curvefs("fs", "info", "blind").err()).isEmpty();
+  }
+
+  @Test
   void a_rule_of_google_for_old_versions_ends_the_warning() {
     bucket.enableVersioning();
     assertThat(createRuled("google").err()).contains("is versioned");

@@ -1,5 +1,6 @@
 package io.curvefs.client.mount;
 
+import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Site;
@@ -104,8 +105,9 @@ final class SiteBucketLocation implements Supplier<S3Location> {
       problem = "";
     } catch (IOException | RuntimeException e) {
       String message = String.valueOf(e.getMessage());
-      if (!message.equals(problem)) {
-        problem = message;
+      String reason = ObjectStoreException.withoutRequestIds(message);
+      if (!reason.equals(problem)) {
+        problem = reason;
         log.warn("the mount continues with its current endpoint: {}", message);
       }
     }

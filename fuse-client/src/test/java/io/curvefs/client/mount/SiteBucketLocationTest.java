@@ -3,6 +3,10 @@ package io.curvefs.client.mount;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import ch.qos.logback.classic.Logger;
+import ch.qos.logback.classic.spi.ILoggingEvent;
+import ch.qos.logback.core.read.ListAppender;
+import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.proto.FileSystem;
@@ -12,6 +16,7 @@ import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
+import org.slf4j.LoggerFactory;
 
 class SiteBucketLocationTest {
   private static final String HOME = "http://localhost:1";
@@ -58,6 +63,26 @@ class SiteBucketLocationTest {
 
     fileSystem.clearSites();
     assertThat(refreshed()).isEqualTo(HOME);
+  }
+
+  @Test
+  void a_problem_is_logged_once_although_each_request_has_another_id() {
+    Logger logger = (Logger) LoggerFactory.getLogger(SiteBucketLocation.class);
+    ListAppender<ILoggingEvent> logged = new ListAppender<>();
+    logged.start();
+    logger.addAppender(logged);
+    try {
+      for (String id : List.of("A", "B")) {
+        location.tryRefresh(
+            at -> {
+              throw new IOException("denied" + ObjectStoreException.REQUEST_IDS + id + "]");
+            });
+      }
+    } finally {
+      logger.detachAppender(logged);
+    }
+
+    assertThat(logged.list).hasSize(1);
   }
 
   @Test

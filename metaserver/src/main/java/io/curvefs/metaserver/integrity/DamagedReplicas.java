@@ -233,7 +233,8 @@ public final class DamagedReplicas {
 
   /** Returns the advice for a server that must exit, because a group's last copy cannot run. */
   public IOException lastCopyFailed(RaftGroupId group, String problem) {
-    return withoutCopy("group " + group + " is damaged (" + problem + ")");
+    String cause = problem.replace(DamageMarker.LAGGING_LOG, ""); // it has no followers
+    return withoutCopy("group " + group + " is damaged (" + cause + ")");
   }
 
   private IOException withoutCopy(String problem) {

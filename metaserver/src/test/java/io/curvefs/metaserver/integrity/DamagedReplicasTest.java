@@ -119,6 +119,12 @@ class DamagedReplicasTest {
   }
 
   @Test
+  void the_short_log_of_a_last_copy_is_not_explained_with_followers() throws IOException {
+    assertThat(openOneOfThree().lastCopyFailed(GROUP, "it ends" + DamageMarker.LAGGING_LOG))
+        .hasMessageContaining("is damaged (it ends)");
+  }
+
+  @Test
   void a_repair_that_is_repeated_after_a_crash_keeps_the_files() throws IOException {
     DamagedReplicas damaged = openOneOfThree();
     damaged.mark(GROUP, "a bad block");

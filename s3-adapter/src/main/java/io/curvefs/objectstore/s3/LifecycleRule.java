@@ -17,9 +17,17 @@ record LifecycleRule(Element xml) {
   /** The classes whose objects must be restored before a read. Google has none. */
   private static final Pattern ARCHIVE_CLASS = Pattern.compile("(?i)GLACIER|.*ARCHIVE");
 
+  /** A block is our largest object. */
+  private static final long OBJECT_BYTES_MAX = 4 << 20;
+
+  /** Matches a suffix with a file extension that none of our keys has. */
+  private static final Pattern FOREIGN_SUFFIX =
+      Pattern.compile(".*[.](?!(json|heartbeat|revoked)$)[A-Za-z][A-Za-z0-9]*");
+
   /** Describes what the rule does to current objects below the prefix, if it destroys them. */
   Optional<String> harmTo(String prefix) {
     if (!isActive()
+        || spares(prefix)
         || prefixes().noneMatch(own -> prefix.startsWith(own) || own.startsWith(prefix))) {
       return Optional.empty();
     }
@@ -43,6 +51,7 @@ record LifecycleRule(Element xml) {
         && (has("NoncurrentVersionExpiration") || has("Action", "Delete"))
         && texts("IsLive").noneMatch("true"::equalsIgnoreCase)
         && prefixes().anyMatch(prefix::startsWith)
+        && !spares(prefix)
         && Stream.of(
                 "NewerNoncurrentVersions",
                 "NumberOfNewerVersions",
@@ -56,9 +65,28 @@ record LifecycleRule(Element xml) {
 
   private boolean isActive() {
     return (has("Action") || texts("Status").anyMatch("Enabled"::equals))
-        && texts("Key").allMatch(String::isEmpty)
+        && (texts("Key").allMatch(String::isEmpty) || has("Not", "Key"))
         && !has("DaysSinceCustomTime")
         && !has("CustomTimeBefore");
+  }
+
+  /** Whether a size, the suffixes or an excluded prefix rule out all objects below the prefix. */
+  private boolean spares(String prefix) {
+    List<String> suffixes =
+        Stream.concat(find("Suffix"), find("MatchesSuffix"))
+            .filter(LifecycleRule::isLeaf)
+            .map(element -> element.getTextContent().strip())
+            .toList();
+    return texts("ObjectSizeGreaterThan")
+            .anyMatch(
+                size -> size.matches("[0-9]{1,18}") && Long.parseLong(size) >= OBJECT_BYTES_MAX)
+        || (!suffixes.isEmpty() && suffixes.stream().allMatch(FOREIGN_SUFFIX.asMatchPredicate()))
+        || (!has("Not", "Key")
+            && texts("Not", "Prefix").anyMatch(not -> !not.isEmpty() && prefix.startsWith(not)));
+  }
+
+  private static boolean isLeaf(Element element) {
+    return element.getElementsByTagName("*").getLength() == 0;
   }
 
   /** Whether a condition of Google's form excludes current objects. */
@@ -73,7 +101,7 @@ record LifecycleRule(Element xml) {
   private Stream<String> prefixes() {
     List<String> named =
         Stream.concat(find("Prefix"), find("MatchesPrefix"))
-            .filter(element -> element.getElementsByTagName("*").getLength() == 0)
+            .filter(LifecycleRule::isLeaf)
             .filter(element -> !element.getParentNode().getNodeName().equals("Not"))
             .map(Element::getTextContent)
             .toList();

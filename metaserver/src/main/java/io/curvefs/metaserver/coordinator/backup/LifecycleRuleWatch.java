@@ -2,6 +2,7 @@ package io.curvefs.metaserver.coordinator.backup;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.FileSystem;
 import java.io.IOException;
@@ -66,6 +67,7 @@ final class LifecycleRuleWatch {
   }
 
   private CoordinateReply read(FileSystem fileSystem) {
+    boolean isDenied = false;
     try {
       String found = runner.findHarmfulRule(fileSystem).orElse("");
       if (!found.isEmpty() && !found.equals(harmfulRule)) {
@@ -74,9 +76,13 @@ final class LifecycleRuleWatch {
       harmfulRule = found;
     } catch (IOException e) {
       log.debug("the rules for '{}' are unknown: {}", fileSystem.getName(), e.getMessage());
+      isDenied =
+          e instanceof ObjectStoreException failure
+              && failure.kind() == ObjectStoreException.Kind.ACCESS_DENIED;
     }
     return CoordinateReply.newBuilder()
         .setHarmfulLifecycleRule(harmfulRule)
+        .setLifecycleRulesDenied(isDenied)
         .setKeepsOldVersions(runner.keepsOldVersions(fileSystem))
         .build();
   }

@@ -79,6 +79,9 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
     /** The bytes and entries that the new replica had at {@link #lastProgressAt}. */
     private long received = -1;
 
+    /** Whether the new replica is a member, so that the move must end even if it is lost. */
+    private boolean isAdded;
+
     MoveProgress(long lastProgressAt) {
       this.lastProgressAt = lastProgressAt;
     }
@@ -239,8 +242,9 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
     if (progress.response != null && handleResponse(reign, move, progress, isStalled)) {
       return;
     }
+    boolean needsNewReplica = !isStalled && !progress.isAdded;
     if (move.getAdd() != 0
-        && !isStalled
+        && needsNewReplica
         && !reign.reports().hasReplica(move.getAdd(), move.getGroup())) {
       progress.response = null;
       progress.problem = "metaserver " + move.getAdd() + " has not created the new replica yet";
@@ -250,7 +254,7 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
     ChangeMembers.Builder change = ChangeMembers.newBuilder().setQueryOnly(isStalled);
     ServerInfo added = tables.server(move.getAdd());
     if (added != null) {
-      String problem = isStalled ? null : portProbe.problem(added);
+      String problem = needsNewReplica ? portProbe.problem(added) : null;
       if (problem != null) { // the group's leader would delay its requests while trying to connect
         progress.response = null;
         progress.problem = problem;
@@ -299,7 +303,8 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
       return true;
     }
     // the new replica has been added, so the old one must be removed too
-    if (isIn && move.getAdd() != 0) {
+    progress.isAdded = isIn && move.getAdd() != 0;
+    if (progress.isAdded) {
       progress.lastProgressAt = nanoTime.getAsLong();
     } else if (isStalled && reply.getQueriedOnly()) {
       end(

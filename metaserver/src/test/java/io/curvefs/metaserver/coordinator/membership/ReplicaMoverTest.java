@@ -192,6 +192,26 @@ class ReplicaMoverTest {
     assertThat(end(1).getProblem()).contains("port 6701 is closed");
   }
 
+  /** Otherwise the group would keep four members, and no other move could replace the lost one. */
+  @Test
+  void a_move_whose_new_member_is_lost_between_its_two_steps_still_ends() {
+    groups =
+        change ->
+            ReconfigureGroupReply.newBuilder()
+                .setHasAdded(true)
+                .setHasRemoved(change.getQueryOnly())
+                .setQueriedOnly(change.getQueryOnly());
+    unreachable = "port 6701 is closed";
+    begin(1, 2, 4);
+    for (int i = 0; i < 100 && !coordinator.tables().runningMoves().isEmpty(); i++) {
+      nanos.addAndGet(ReplicaMover.STALL_TIMEOUT.toNanos() / 10);
+      process.pause(Duration.ofSeconds(2));
+    }
+
+    assertThat(coordinator.tables().membersOf(1)).containsExactly(1, 3, 4);
+    assertThat(begin(1, 4, 5).getState()).isEqualTo(ReplicaMove.State.RUNNING);
+  }
+
   @Test
   void a_busy_group_counts_as_progress_only_while_bytes_arrive() {
     groups = change -> refuse(ErrorCode.BUSY, "it is changing its members");
