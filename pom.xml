@@ -40,52 +40,52 @@
 
     <!-- Run time. docs/internals/decisions.md says why some of these are not the newest. -->
     <jnr-fuse.version>0.5.8</jnr-fuse.version>
-    <jnr-ffi.version>2.2.16</jnr-ffi.version>
-    <asm.version>9.2</asm.version>
-    <awssdk.version>2.59.7</awssdk.version>
-    <s3proxy.version>4.1.0</s3proxy.version>
-    <jackson-bom.version>3.3.0</jackson-bom.version>
+    <jnr-ffi.version>2.3.7</jnr-ffi.version>
+    <asm.version>9.11.1</asm.version>
+    <awssdk.version>2.61.10</awssdk.version>
+    <s3proxy.version>4.4.0</s3proxy.version>
+    <jackson-bom.version>3.3.1</jackson-bom.version>
     <jraft.version>1.4.1</jraft.version>
-    <rocksdbjni.version>11.8.1</rocksdbjni.version>
+    <rocksdbjni.version>11.14.0</rocksdbjni.version>
     <netty.version>4.1.142.Final</netty.version>
     <protobuf.version>3.25.9</protobuf.version>
     <grpc.version>1.86.0</grpc.version>
-    <guava.version>33.7.1-jre</guava.version>
+    <guava.version>33.8.0-jre</guava.version>
     <caffeine.version>3.3.1</caffeine.version>
     <xmemcached.version>2.4.9</xmemcached.version>
-    <micrometer.version>1.18.0</micrometer.version>
+    <micrometer.version>1.18.1</micrometer.version>
     <picocli.version>4.7.7</picocli.version>
-    <commons-io.version>2.20.0</commons-io.version>
+    <commons-io.version>2.22.0</commons-io.version>
     <commons-compress.version>1.28.0</commons-compress.version>
     <progressbar.version>0.10.2</progressbar.version>
-    <slf4j.version>2.0.19</slf4j.version>
-    <logback.version>1.6.8</logback.version>
+    <slf4j.version>2.0.20</slf4j.version>
+    <logback.version>1.6.10</logback.version>
     <hadoop.version>3.5.0</hadoop.version>
     <jspecify.version>1.0.1</jspecify.version>
 
     <!-- Tests and checks. -->
-    <junit.version>5.14.1</junit.version>
+    <junit.version>6.1.3</junit.version>
     <assertj.version>3.27.7</assertj.version>
     <jqwik.version>1.9.3</jqwik.version> <!-- 1.10 prints unrelated text into the output of every run -->
-    <archunit.version>1.5.0</archunit.version>
+    <archunit.version>1.5.1</archunit.version>
     <jmh.version>1.37</jmh.version>
     <jazzer.version>0.30.0</jazzer.version> <!-- only bin/fuzz downloads it -->
     <!-- The last Error Prone and google-java-format that run on JDK 17. -->
     <errorprone.version>2.42.0</errorprone.version>
-    <nullaway.version>0.12.10</nullaway.version>
+    <nullaway.version>0.14.4</nullaway.version>
     <google-java-format.version>1.28.0</google-java-format.version>
 
     <!-- Plugins. -->
     <clean-plugin.version>3.5.0</clean-plugin.version>
-    <compiler-plugin.version>3.14.1</compiler-plugin.version>
-    <surefire-plugin.version>3.6.1</surefire-plugin.version>
+    <compiler-plugin.version>3.16.0</compiler-plugin.version>
+    <surefire-plugin.version>3.7.0</surefire-plugin.version>
     <cyclonedx-plugin.version>2.9.3</cyclonedx-plugin.version>
-    <dependency-plugin.version>3.9.0</dependency-plugin.version>
-    <enforcer-plugin.version>3.6.2</enforcer-plugin.version>
-    <flatten-plugin.version>1.8.0</flatten-plugin.version>
-    <jar-plugin.version>3.4.2</jar-plugin.version>
+    <dependency-plugin.version>3.11.0</dependency-plugin.version>
+    <enforcer-plugin.version>3.8.0</enforcer-plugin.version>
+    <flatten-plugin.version>1.10.2</flatten-plugin.version>
+    <jar-plugin.version>3.5.1</jar-plugin.version>
     <os-plugin.version>1.7.1</os-plugin.version>
-    <spotless-plugin.version>2.46.1</spotless-plugin.version>
+    <spotless-plugin.version>3.12.0</spotless-plugin.version>
     <protobuf-plugin.version>0.6.1</protobuf-plugin.version>
 
     <!-- It runs in Maven's JVM, which .mvn/jvm.config opens to it. -->
@@ -263,8 +263,8 @@
                   <message>Maven runs on JDK ${java.version}: set JAVA_HOME to a JDK from 17 to 25. bin/build also accepts later ones.</message>
                 </requireJavaVersion>
                 <requireMavenVersion>
-                  <version>[3.6.3,)</version>
-                  <message>Maven ${maven.version} is too old: install Maven 3.6.3 or later.</message>
+                  <version>[3.10,)</version>
+                  <message>Maven ${maven.version} is too old: install Maven 3.10 or later, or run ./mvnw.</message>
                 </requireMavenVersion>
               </rules>
             </configuration>

@@ -31,6 +31,11 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - run: micromamba create -y -p /opt/python -c conda-forge python=3.15 pip && echo /opt/python/bin >> "$GITHUB_PATH"
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - if: inputs.name == 'arm64'
         run: apt-get install -y -qq mmdebstrap
       - if: inputs.name == 'deploy'

@@ -57,7 +57,7 @@ class Build(System):
         if not path:
             install()
             goals = "test-compile", "dependency:build-classpath", "-Dmdep.outputFile=target/test-classpath"
-            host.run("env", "-C", self.home, "mvn", "-q", "-B", "-pl", module, "-am", *goals)
+            host.run("env", "-C", self.home, "libexec/mvn", "-q", "-B", "-pl", module, "-am", *goals)
             target = self.home / module / "target"
             path = f"{target}/test-classes:{target}/classes:{(target / 'test-classpath').read_text()}"
         return ["java", "-Dlogback.statusListenerClass=ch.qos.logback.core.status.NopStatusListener", "-cp", path]
@@ -136,7 +136,7 @@ class Cluster(System):
     def curvefs(self, *words: object) -> Finished:
         return self.host.run(*self.command(*words), env=self.env)
 
-    def mount(self, options: str = "") -> "Mount":
+    def mount(self, options: str = "") -> Mount:
         return Mount(self, options)
 
     def add_memcached(self, servers: Iterable[Iterable[object]]) -> list[int]:

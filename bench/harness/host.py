@@ -15,15 +15,13 @@ import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 HOME = Path(__file__).resolve().parents[2]
 OUTPUT = HOME / "target/bench"
 MIB = 1 << 20
 START_SECONDS_MAX = 180
 Environment = dict[str, str]
-T = TypeVar("T")
-R = TypeVar("R")
 
 
 class BenchError(Exception):
@@ -45,7 +43,7 @@ def progress(message: str) -> None:
     print(time.strftime("%T"), message, file=sys.stderr, flush=True)
 
 
-def parallel(work: Callable[[T], R], items: Iterable[T], threads: int) -> list[R]:
+def parallel[T, R](work: Callable[[T], R], items: Iterable[T], threads: int) -> list[R]:
     with ThreadPoolExecutor(threads) as pool:
         return list(pool.map(work, items))
 
@@ -130,7 +128,7 @@ class Host(contextlib.ExitStack):
             self.callback(subprocess.call, ["rm", "-rf", "--one-file-system", path])
         return path
 
-    def scope(self) -> "Host":
+    def scope(self) -> Host:
         """Returns a host for resources that are removed before the run ends."""
         return Host(self.root, self.keep, self.next_port, self.timeout)
 

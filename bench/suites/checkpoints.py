@@ -44,7 +44,7 @@ print(time.monotonic() - begun)"""
 class Row(NamedTuple):
     name: str
     dataset: str
-    work: Callable[["Workloads", Path], Json]
+    work: Callable[[Workloads, Path], Json]
     # Before the row, the dataset is 'absent', 'cold', 'warmed', 'read' once, or 'uncached' on a second mount.
     state: str = "cold"
     unit: str = "MB/s"

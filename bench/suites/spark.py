@@ -45,7 +45,7 @@ def install_pyspark(bench: Fixture) -> Path:
 
 
 def build_jar(bench: Fixture) -> Path:
-    bench.host.run("env", "-C", HOME, "mvn", "-q", "-B", "-Pquick", "-Dskip.test.compile", "-pl", "hadoop", "package")
+    bench.host.run("env", "-C", HOME, "libexec/mvn", "-q", "-B", "-Pquick", "-Dskip.test.compile", "-pl", "hadoop", "package")
     return HOME / "hadoop/target/quick/curvefs-hadoop.jar"
 
 

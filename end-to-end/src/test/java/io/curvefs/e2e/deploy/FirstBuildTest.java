@@ -20,7 +20,7 @@ class FirstBuildTest {
       mkdir path dev
       cat > path/mvn << 'END'
       #!/bin/sh
-      echo "Apache Maven ${version:-3.6.3} (Red Hat)"
+      echo "Apache Maven ${version:-3.10.3} (Red Hat)"
       echo "[INFO] Building curvefs-proto 1.0    [2/9]"
       test -x "$JAVA_HOME/bin/jar" && echo "[ERROR] failed with a real JDK"
       exit 1
@@ -52,8 +52,7 @@ class FirstBuildTest {
         "setpriv --bounding-set -sys_admin --inh-caps -sys_admin|needs the capability",
         "$user --no-new-privs|no_new_privs",
         "mount -n --bind path/mvn /bin/fusermount; $user|chmod u+s",
-        "$user|cannot write to",
-        "version=3.5.4|Maven 3.6.3 or later"
+        "$user|cannot write to"
       })
   void an_unmet_need_is_named_before_the_build(String prefix, String message) {
     assertThat(quickstart(prefix).oneLineError()).contains(message);
@@ -90,6 +89,13 @@ class FirstBuildTest {
     Shell.Result result = quickstart(java.formatted(version, tools));
     assertThat(result.out()).as("bin/test").contains("failed with a real JDK");
     assertThat(result.err()).as("bin/build").contains("failed with a real JDK");
+  }
+
+  @ParameterizedTest
+  @CsvSource({"3.8.7, wrapper", "3.9.16, wrapper", "3.10.0, real JDK", "4.0.0, real JDK"})
+  void an_old_maven_is_replaced_by_the_wrapper(String version, String ran) {
+    String wrapper = "echo 'echo wrapper; exit 1' > mvnw; chmod +x mvnw; version=";
+    assertThat(quickstart(wrapper + version).err()).contains(ran);
   }
 
   @Test

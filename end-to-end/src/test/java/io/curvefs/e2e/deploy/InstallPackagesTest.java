@@ -58,14 +58,14 @@ class InstallPackagesTest {
         """;
     Shell.Result result = install(host.formatted(id, platform), "run");
     assertThat(result.exit()).isEqualTo(1);
-    assertThat(result.err()).containsPattern("dnf install .*" + jdk + " maven fuse-libs fuse$");
+    assertThat(result.err()).containsPattern("dnf install .*" + jdk + " tar gzip fuse-libs fuse$");
   }
 
   @Test
   void dnf_must_provide_what_a_mount_needs_but_may_lack_test_tools() {
     String host =
         """
-        for tool in find cmp setsid mvn fusermount dnf sudo; do cp ldconfig $tool; done
+        for tool in find cmp setsid tar gzip fusermount dnf sudo; do cp ldconfig $tool; done
         echo '"$@"' >> sudo
         echo 'echo " libiscsi.so.9 (libc6)"' >> ldconfig
         echo '[[ $* != install*fuse-libs* ]] || echo echo libfuse.so.2 found >> ldconfig' >> dnf
@@ -75,7 +75,7 @@ class InstallPackagesTest {
         .doesNotContain("libiscsi", "fuse-libs");
 
     Shell.bash(programs, "rm *");
-    assertThat(install(host + "rm mvn", "test").err()).endsWith("dnf install maven\n");
+    assertThat(install(host + "rm tar", "test").err()).endsWith("dnf install tar\n");
   }
 
   @Test

@@ -21,8 +21,7 @@ import org.jspecify.annotations.Nullable;
 public final class DumpReader {
   private static final int BUFFER_BYTES = 1 << 16;
 
-  /** An extended attribute takes at most 400 KB; the rest is for its path. */
-  /** Enough for a first line with 500,000 quotas of users and groups. */
+  /** Enough for a first line with 500,000 quotas. An extended attribute takes at most 400 KB. */
   private static final int LINE_BYTES_MAX = 48 << 20;
 
   private static final byte[] BACKUP = "CURVEFSB".getBytes(StandardCharsets.US_ASCII);

@@ -382,7 +382,6 @@ public final class DelegatingLockClient implements HandoverParticipant {
     return !returnDelegation(file);
   }
 
-  /** See {@link LockClient#returnDelegation}. */
   @CanIgnoreReturnValue
   private boolean returnDelegation(ClaimedFile file) throws ErrorCodeException {
     Delegation delegation = file.delegation;

@@ -2,6 +2,7 @@ package io.curvefs.client.file.volume;
 
 import io.curvefs.id.InodeId;
 import io.curvefs.space.BlockRange;
+import java.util.Objects;
 import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.Map;
@@ -52,7 +53,7 @@ final class AppendWindows {
 
   /** Takes blocks that a window {@link #covers}. */
   BlockRange take(BlockPlacement next, long now) {
-    Window window = windows.remove(next.inode());
+    Window window = Objects.requireNonNull(windows.remove(next.inode()));
     open(next.inode(), window.address + next.count(), window.left - next.count(), window.size, now);
     return new BlockRange(window.address, next.count());
   }

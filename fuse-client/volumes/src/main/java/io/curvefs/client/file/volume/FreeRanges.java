@@ -1,6 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import io.curvefs.space.BlockRange;
+import java.util.Objects;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -78,7 +79,7 @@ final class FreeRanges {
   }
 
   int takeFrom(long address, int wanted, List<BlockRange> into) {
-    int length = free.remove(address);
+    int length = Objects.requireNonNull(free.remove(address));
     int count = Math.min(length, wanted);
     if (length > count) {
       free.put(address + count, length - count);

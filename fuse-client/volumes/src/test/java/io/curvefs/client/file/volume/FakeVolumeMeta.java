@@ -215,7 +215,6 @@ class FakeVolumeMeta implements VolumeMetadataClient {
     return Attributes.of(inodes.get(inode).build());
   }
 
-  /** Like a leader that does not remember the ranges of earlier changes. */
   /** The bytes that {@link #versionIfUntouched} takes as changed by every later version. */
   volatile FileSpan changedByOthers = FileSpans.ALL;
 
