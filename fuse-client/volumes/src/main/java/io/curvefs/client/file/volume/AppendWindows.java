@@ -2,10 +2,10 @@ package io.curvefs.client.file.volume;
 
 import io.curvefs.id.InodeId;
 import io.curvefs.space.BlockRange;
-import java.util.Objects;
 import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;

@@ -1,11 +1,11 @@
 package io.curvefs.client.file.volume;
 
 import io.curvefs.space.BlockRange;
-import java.util.Objects;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.Stream;
