@@ -23,9 +23,9 @@ import picocli.CommandLine.Parameters;
     name = "retention",
     description = {
       "Show or shorten how long the trash keeps the files of a directory tree.",
-      "The directory's owner can set it, without a token. It applies to files that their own owner"
-          + " deletes from then on, and never exceeds the file system's retention. Write-back still"
-          + " keeps the checkpoints that it needs."
+      "The directory's owner can set it, without a token. It applies to their own files that they"
+          + " delete from then on; in a directory of root, to those of every user. It never exceeds"
+          + " the file system's retention. Write-back still keeps the checkpoints that it needs."
     },
     footerHeading = "%nExample:%n",
     footer = "  curvefs trash retention /mnt/train/run1/checkpoints 1h")
@@ -75,6 +75,7 @@ final class TrashRetentionCommand implements Callable<Integer> {
         found.hasDirectorySeconds() && found.getDirectorySeconds() < found.getFileSystemSeconds();
     int seconds = isShorter ? found.getDirectorySeconds() : found.getFileSystemSeconds();
     String path = FileNameCodec.of(directory);
+    long uid = Integer.toUnsignedLong(found.getDirectoryUid());
     if (json) {
       JsonOutput.print(
           new JsonObject()
@@ -85,14 +86,17 @@ final class TrashRetentionCommand implements Callable<Integer> {
                   found.hasDirectorySeconds(),
                   "directory_trash_seconds",
                   found.getDirectorySeconds())
+              .withIf(found.hasDirectorySeconds(), "directory_uid", uid)
               .with("inherited", found.getInherited()));
     } else if (isShorter) {
+      String files =
+          uid == 0
+              ? "files that their owners delete"
+              : "files that uid %d owns and deletes".formatted(uid);
       System.out.printf(
-          "%s keeps %s%s; the file system keeps others for %s%n",
+          "%s keeps %s%s; the file system's retention is %s%n",
           TerminalEscaper.escape(path),
-          seconds == 0
-              ? "no files that their owners delete"
-              : "files that their owners delete for " + DurationFormat.text(seconds),
+          seconds == 0 ? "no " + files : files + " for " + DurationFormat.text(seconds),
           found.getInherited() ? ", as a directory above it does" : "",
           DurationFormat.text(found.getFileSystemSeconds()));
     } else {

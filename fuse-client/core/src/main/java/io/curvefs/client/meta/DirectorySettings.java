@@ -3,8 +3,7 @@ package io.curvefs.client.meta;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.proto.InodeExtras;
-import java.util.OptionalInt;
+import java.util.Optional;
 import java.util.function.Predicate;
 
 /** A directory without a setting follows its nearest ancestor that has one. */
@@ -23,27 +22,35 @@ public final class DirectorySettings {
   /** Whether write-back is enabled for a directory; false if that was removed. */
   public static boolean usesWriteback(InodeId directory, Directories directories)
       throws ErrorCodeException {
-    return nearest(directory, directories, InodeExtras::hasWriteback).getWriteback();
+    return nearest(directory, directories, each -> each.extras().hasWriteback())
+        .map(found -> found.extras().getWriteback())
+        .orElse(false);
   }
 
-  /** Returns the trash's retention for a directory, unless it is that of the file system. */
-  public static OptionalInt trashSeconds(InodeId directory, Directories directories)
-      throws ErrorCodeException {
-    InodeExtras found = nearest(directory, directories, InodeExtras::hasTrashSeconds);
-    return found.hasTrashSeconds() ? OptionalInt.of(found.getTrashSeconds()) : OptionalInt.empty();
+  /**
+   * Returns the directory whose retention applies to what a user deletes from a directory. Only a
+   * directory of that user or of root counts, so that no other user can take their trash away.
+   */
+  public static Optional<Attributes> withTrashRetention(
+      InodeId directory, int uid, Directories directories) throws ErrorCodeException {
+    return nearest(
+        directory,
+        directories,
+        each -> each.extras().hasTrashSeconds() && (each.uid() == uid || each.uid() == 0));
   }
 
-  private static InodeExtras nearest(
-      InodeId directory, Directories directories, Predicate<InodeExtras> hasSetting)
+  private static Optional<Attributes> nearest(
+      InodeId directory, Directories directories, Predicate<Attributes> hasSetting)
       throws ErrorCodeException {
     InodeId current = directory;
     try {
       for (int depth = 0; depth < DEPTH_MAX; depth++) {
         Attributes attributes = directories.get(current);
-        if (hasSetting.test(attributes.extras())
-            || current.equals(InodeId.ROOT)
-            || !attributes.isDirectory()) {
-          return attributes.extras();
+        if (hasSetting.test(attributes)) {
+          return Optional.of(attributes);
+        }
+        if (current.equals(InodeId.ROOT) || !attributes.isDirectory()) {
+          break;
         }
         current = new InodeId(attributes.parent());
       }
@@ -52,6 +59,6 @@ public final class DirectorySettings {
         throw e;
       }
     }
-    return InodeExtras.getDefaultInstance();
+    return Optional.empty();
   }
 }

@@ -5,6 +5,7 @@ import io.curvefs.client.meta.session.DeleterScope;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.Deleter;
 import io.curvefs.proto.MutateRequest;
 
 /**
@@ -15,8 +16,10 @@ import io.curvefs.proto.MutateRequest;
 record RemovalRequests(MetaClient meta, DirectorySettings.Directories directories) {
   MutateRequest.Builder in(InodeId directory) throws ErrorCodeException {
     MutateRequest.Builder request = MutateRequest.newBuilder();
-    if (meta.fileSystem().getTrashSeconds() != 0 && DeleterScope.current().hasUid()) {
-      DirectorySettings.trashSeconds(directory, directories).ifPresent(request::setTrashSeconds);
+    Deleter deleter = DeleterScope.current();
+    if (meta.fileSystem().getTrashSeconds() != 0 && deleter.hasUid()) {
+      DirectorySettings.withTrashRetention(directory, deleter.getUid(), directories)
+          .ifPresent(found -> request.setTrashSeconds(found.extras().getTrashSeconds()));
     }
     return request;
   }

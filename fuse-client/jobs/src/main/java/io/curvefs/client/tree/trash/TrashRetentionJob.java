@@ -18,7 +18,8 @@ import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reports the trash's retention for a directory.
+ * Reports the trash's retention for the caller's files in a directory. Root gets that of the
+ * directory's owner.
  *
  * @param choice unless it is null, it is set first, for a caller who could change the directory's
  *     mode
@@ -38,9 +39,14 @@ public record TrashRetentionJob(TreeServices mount, @Nullable ChooseTrashRetenti
     if (choice != null) {
       directory = set(job, directory, choice);
     }
-    DirectorySettings.trashSeconds(directory.id(), namespace::freshAttributes)
-        .ifPresent(result::setDirectorySeconds);
-    result.setInherited(result.hasDirectorySeconds() && !directory.extras().hasTrashSeconds());
+    int uid = job.caller().owns(directory.uid()) ? directory.uid() : job.caller().uid();
+    DirectorySettings.withTrashRetention(job.directory(), uid, namespace::freshAttributes)
+        .ifPresent(
+            found ->
+                result
+                    .setDirectorySeconds(found.extras().getTrashSeconds())
+                    .setInherited(!found.id().equals(job.directory()))
+                    .setDirectoryUid(found.uid()));
     job.sendResult(result.build());
   }
 

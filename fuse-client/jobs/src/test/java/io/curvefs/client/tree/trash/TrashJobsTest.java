@@ -454,14 +454,7 @@ class TrashJobsTest {
     retain(ALICE, run, ChooseTrashRetention.newBuilder());
     deleteNewFile(ALICE, step, "after");
 
-    Map<String, Long> seconds = new HashMap<>();
-    for (TreeProblem line : lines(ALICE, select("").addPaths(name("/run/tree")))) {
-      TrashListing entry = line.getTrash();
-      seconds.put(
-          line.getPath().toStringUtf8(),
-          (entry.getKeptUntilMillis() - entry.getRemovedMillis()) / 1000);
-    }
-    assertThat(seconds)
+    assertThat(retentions(ALICE, select("").addPaths(name("/run/tree"))))
         .isEqualTo(
             Map.of(
                 "/run/step/unlinked", 600L,
@@ -472,6 +465,42 @@ class TrashJobsTest {
                 "/run/step/after", 3600L,
                 "/run/step/of-bob", 3600L,
                 "/moved/outside", 3600L));
+  }
+
+  @Test
+  void only_a_directory_of_root_shortens_the_retention_for_other_users() throws IOException {
+    InodeId shared = directory(BOB, top, "shared", 0777);
+    InodeId scratch = directory(JobCaller.ROOT, top, "scratch", 0777);
+    ChooseTrashRetention.Builder brief = ChooseTrashRetention.newBuilder().setSeconds(600);
+    retain(BOB, shared, brief);
+    retain(JobCaller.ROOT, scratch, brief);
+
+    deleteNewFile(BOB, directory(ALICE, shared, "alice", 0777), "of-bob");
+    deleteNewFile(ALICE, shared, "of-alice");
+    deleteNewFile(ALICE, scratch, "of-alice");
+    InodeId nested = directory(BOB, scratch, "nested", 0777);
+    retain(BOB, nested, ChooseTrashRetention.newBuilder().setSeconds(300));
+    deleteNewFile(ALICE, nested, "of-alice");
+
+    assertThat(retentions(JobCaller.ROOT, select("")))
+        .isEqualTo(
+            Map.of(
+                "/shared/alice/of-bob", 600L,
+                "/shared/of-alice", 3600L,
+                "/scratch/of-alice", 600L,
+                "/scratch/nested/of-alice", 600L));
+  }
+
+  private Map<String, Long> retentions(JobCaller caller, TrashSelection.Builder selection)
+      throws IOException {
+    Map<String, Long> seconds = new HashMap<>();
+    for (TreeProblem line : lines(caller, selection)) {
+      TrashListing entry = line.getTrash();
+      seconds.put(
+          line.getPath().toStringUtf8(),
+          (entry.getKeptUntilMillis() - entry.getRemovedMillis()) / 1000);
+    }
+    return seconds;
   }
 
   @Test
