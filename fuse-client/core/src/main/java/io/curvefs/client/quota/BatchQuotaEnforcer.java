@@ -10,6 +10,7 @@ import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.CreateOrBuilder;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.NewEntry;
+import io.curvefs.proto.QuotaOwner;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -44,7 +45,10 @@ public final class BatchQuotaEnforcer {
       throws ErrorCodeException {
     InodeId parent = new InodeId(batch.getParent());
     List<Inode> inodes = batch.getEntriesList().stream().map(NewEntry::getInode).toList();
-    if (!quotas.covers(parent, inodes)) {
+    if (batch.hasDirectory()) {
+      quotas.chargeOwnerChange(parent, batch.getDirectory().getInode());
+    }
+    if (inodes.isEmpty() || !quotas.covers(parent, inodes)) {
       return batches.create(batch);
     }
     synchronized (quotaLock) {
@@ -80,6 +84,15 @@ public final class BatchQuotaEnforcer {
       return usage.totalBytes() - usage.bytes();
     } catch (ErrorCodeException e) {
       return Long.MAX_VALUE; // each charge is still checked
+    }
+  }
+
+  /** Like {@link #freeBytes(InodeId)}, for the quota of a user or group. */
+  public long freeBytes(QuotaOwner owner) {
+    try {
+      return quotas.freeBytes(owner);
+    } catch (ErrorCodeException e) {
+      return Long.MAX_VALUE;
     }
   }
 

@@ -24,9 +24,11 @@ import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.Quota;
 import io.curvefs.proto.QuotaOwner;
 import io.curvefs.proto.QuotaUse;
+import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetAttributesOrBuilder;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
@@ -88,6 +90,11 @@ public final class QuotaEnforcer {
    */
   private volatile long settingsSequence;
 
+  /** Inodes whose reread has timed out. Another attempt would delay every write in an outage. */
+  private final Set<InodeId> unanswered =
+      Collections.newSetFromMap(
+          Caffeine.newBuilder().maximumSize(QUOTAS_MAX).<InodeId, Boolean>build().asMap());
+
   /**
    * Creates the enforcer.
    *
@@ -114,6 +121,7 @@ public final class QuotaEnforcer {
     meta.onSettings(
         () -> {
           settingsSequence = namespace.beginCall();
+          unanswered.clear();
           return CompletableFuture.completedFuture(null);
         });
   }
@@ -159,13 +167,20 @@ public final class QuotaEnforcer {
   /** Whether any quota would cover the inodes in the directory. */
   boolean covers(InodeId directory, List<Inode> inodes) throws ErrorCodeException {
     for (Inode inode : inodes) {
-      for (QuotaOwner owner : ownersOf(inode.getUid(), inode.getGid(), inode.getExtras())) {
-        if (stateOf(owner).hasLimit()) {
-          return true;
-        }
+      if (hasLimitedOwner(inode)) {
+        return true;
       }
     }
     return !treesOf(directory).isEmpty();
+  }
+
+  private boolean hasLimitedOwner(Inode inode) throws ErrorCodeException {
+    for (QuotaOwner owner : ownersOf(inode.getUid(), inode.getGid(), inode.getExtras())) {
+      if (stateOf(owner).hasLimit()) {
+        return true;
+      }
+    }
+    return false;
   }
 
   /** Charges a file's growth, if any, before it is extended to {@code end}. */
@@ -211,6 +226,23 @@ public final class QuotaEnforcer {
                 inode.extras()));
     gaining.removeAll(ownersOf(inode.uid(), inode.gid(), inode.extras()));
     chargeOwners(gaining, inode.quotaBytes(), 1, id);
+  }
+
+  /** Charges a directory to the user and group of the attributes that a batch gives it. */
+  void chargeOwnerChange(InodeId directory, Inode wanted) throws ErrorCodeException {
+    if (hasLimitedOwner(wanted)) {
+      chargeOwnerChange(
+          SetAttributes.newBuilder()
+              .setInode(directory.value())
+              .setUid(wanted.getUid())
+              .setGid(wanted.getGid()));
+    }
+  }
+
+  /** Returns how many more bytes the quota of a user or group allows. */
+  long freeBytes(QuotaOwner owner) throws ErrorCodeException {
+    QuotaUse use = new QuotaScope.Owner(owner).fetch(new QuotaClient(meta), QUERY_TIMEOUT);
+    return remaining(use.getQuota().getBytesMax(), use.getBytes());
   }
 
   private Attributes withUncommitted(Attributes committed) throws ErrorCodeException {
@@ -278,7 +310,15 @@ public final class QuotaEnforcer {
    */
   private @Nullable Attributes find(InodeId inode) throws ErrorCodeException {
     try {
-      return namespace.lastKnownSince(inode, settingsSequence, QUERY_TIMEOUT);
+      long settings = settingsSequence;
+      if (!namespace.mayPredate(inode, settings) || unanswered.contains(inode)) {
+        return namespace.lastKnown(inode);
+      }
+      Attributes found = namespace.freshAttributesOrLast(inode, QUERY_TIMEOUT);
+      if (namespace.mayPredate(inode, settings)) {
+        unanswered.add(inode);
+      }
+      return found;
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;

@@ -6,6 +6,7 @@ import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.ServerId;
 import io.curvefs.posix.QuotaOwners;
 import io.curvefs.proto.ConfirmSettingsRequest;
 import io.curvefs.proto.CoordinateReply;
@@ -164,6 +165,26 @@ class OwnerQuotaEnforcementTest extends OnLocalMount {
     assertThat(mount.requests("CREATE")).isEqualTo(creates + 50);
     assertThat(mount.requests("GET_QUOTAS")).isEqualTo(queries);
     assertThat(mount.requests("GET_INODES")).isEqualTo(reads);
+  }
+
+  @Test
+  void after_a_change_of_settings_an_outage_delays_only_one_write_to_a_file() throws Exception {
+    long file = vfs.handles().createOpen(CALLER, root, name("file"), 0644).handle();
+    confirmSettings();
+    ServerId server = cluster.running().get(0);
+    cluster.stop(server);
+    double reads;
+    try {
+      vfs.writes().write(file, 0, random(1, 10));
+      reads = -mount.requests("GET_INODES");
+      vfs.writes().write(file, 10, random(2, 10));
+      reads += mount.requests("GET_INODES");
+    } finally {
+      cluster.start(server);
+      cluster.awaitGroups();
+      vfs.handles().release(file);
+    }
+    assertThat(reads).isZero();
   }
 
   @Test

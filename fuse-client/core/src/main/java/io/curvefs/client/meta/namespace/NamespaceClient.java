@@ -429,15 +429,9 @@ public final class NamespaceClient implements FileAttributeCache {
     return last != null ? last : attributes(inode);
   }
 
-  /**
-   * Like {@link #lastKnown}, but first tries to replace attributes that may be from before a {@link
-   * #beginCall}.
-   */
-  public Attributes lastKnownSince(InodeId inode, long callStart, Duration max)
-      throws ErrorCodeException {
-    return inodeCache.mayPredate(inode, callStart)
-        ? freshAttributesOrLast(inode, max)
-        : lastKnown(inode);
+  /** Whether {@link #lastKnown} may return attributes from before a {@link #beginCall}. */
+  public boolean mayPredate(InodeId inode, long callStart) {
+    return inodeCache.mayPredate(inode, callStart);
   }
 
   /** Returns the last cached attributes regardless of age, or null if there are none. */

@@ -116,9 +116,13 @@ final class CloneBatch {
       link(link);
     }
     if (attributes != null && !directoryIsFinal) {
-      new BatchWriter(directory.id(), mode.destination().batches()::create)
-          .setAttributes(attributes);
+      writer().setAttributes(attributes);
     }
+  }
+
+  private BatchWriter writer() {
+    return new BatchWriter(
+        directory.id(), batch -> mode.mount().quotas().create(mode.destination().batches(), batch));
   }
 
   private Map<Long, InodeContents> read(List<InodeId> ids, boolean xattrs)
@@ -280,9 +284,7 @@ final class CloneBatch {
       throws ErrorCodeException {
     if (!copies.isEmpty()) {
       NewEntry last = links.isEmpty() ? attributes : null;
-      new BatchWriter(
-              directory.id(),
-              batch -> mode.mount().quotas().create(mode.destination().batches(), batch))
+      writer()
           .write(
               copies,
               copy -> LargeInodeCloner.initialEntry(copy.template),

@@ -6,18 +6,24 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.locks.DirectoryJobLock;
+import io.curvefs.client.quota.BatchQuotaEnforcer;
 import io.curvefs.client.trash.TrashEntry;
 import io.curvefs.client.trash.TrashPathFinder;
 import io.curvefs.client.tree.trash.TrashRestoreJob;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.posix.QuotaOwners;
 import io.curvefs.proto.Deleter;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.QuotaOwner;
 import io.curvefs.proto.ResumeEvent;
 import io.curvefs.proto.ResumePlan;
 import io.curvefs.proto.TrashSelection;
 import java.io.IOException;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 
 /**
@@ -59,11 +65,7 @@ record HeldEntries(
    *     DirectoryHistory#NEVER}
    */
   long keep(DirectoryJobLock lock) throws IOException {
-    long[] bytes = {0};
-    visit(top -> trash.visitRecursively(top, entry -> bytes[0] += entry.inode().getLength()));
-    // The job needs room for its next save.
-    boolean fits =
-        bytes[0] == 0 || bytes[0] <= tree.mount().quotas().freeBytes(tree.job().directory()) / 2;
+    boolean fits = leavesRoom();
     long[] first = {DirectoryHistory.NEVER};
     visit(
         entry -> {
@@ -76,6 +78,27 @@ record HeldEntries(
           }
         });
     return first[0];
+  }
+
+  /** Whether the entries take at most half of what each quota has left for the job's next save. */
+  private boolean leavesRoom() throws IOException {
+    long[] total = {0};
+    Map<QuotaOwner, Long> byOwner = new HashMap<>();
+    visit(
+        top ->
+            trash.visitRecursively(
+                top,
+                entry -> {
+                  Inode inode = entry.inode();
+                  total[0] += inode.getLength();
+                  QuotaOwners.of(inode.getUid(), inode.getGid(), inode.getExtras())
+                      .forEach(owner -> byOwner.merge(owner, inode.getLength(), Long::sum));
+                }));
+    byOwner.values().removeIf(bytes -> bytes == 0);
+    BatchQuotaEnforcer quotas = tree.mount().quotas();
+    return (total[0] == 0 || total[0] <= quotas.freeBytes(tree.job().directory()) / 2)
+        && byOwner.entrySet().stream()
+            .allMatch(sum -> sum.getValue() <= quotas.freeBytes(sum.getKey()) / 2);
   }
 
   /** Returns why it failed, or an empty string. */

@@ -11,6 +11,7 @@ import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.session.MappedFileClient;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.testing.FaultyLink;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
@@ -23,6 +24,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
 import io.curvefs.objectstore.SliceCopier;
+import io.curvefs.posix.QuotaOwners;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.CloneTree;
 import io.curvefs.proto.CommitExtents;
@@ -35,6 +37,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeContents;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.NewEntry;
+import io.curvefs.proto.Quota;
 import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.TreeProblem;
@@ -46,6 +49,7 @@ import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Base64;
 import java.util.HashMap;
 import java.util.List;
@@ -535,5 +539,23 @@ class CloneJobTest {
     assertThat(other.namespace.child(source, name("new"))).isEqualTo(created);
     assertThat(mount.namespace.isLeased(source, name("new"))).isFalse();
     assertThat(other.namespace.listWithAttributes(source, ByteString.EMPTY).entries()).hasSize(1);
+  }
+
+  @Test
+  @Tag("extended")
+  void cloned_directories_are_held_to_the_quota_of_the_owner_that_they_get() throws IOException {
+    CallerIdentity user = new CallerIdentity(USER.uid(), USER.gid());
+    InodeId outer =
+        other.vfs.entries().make(user, source, name("a"), FileType.DIRECTORY, 0755, 0).id();
+    other.vfs.entries().make(user, outer, name("b"), FileType.DIRECTORY, 0755, 0);
+    QuotaClient quotas = new QuotaClient(mount.meta);
+    quotas.setForOwner(QuotaOwners.user(USER.uid()), Quota.newBuilder().setInodesMax(5).build());
+    while (quotas.countOwners(List.of(), Duration.ofSeconds(30)).isCounting()) {
+      mount.meta.scheduler().pause(Duration.ofMillis(20));
+    }
+
+    runClone("fits");
+
+    assertThatThrownBy(() -> runClone("more")).hasMessageContaining("quota");
   }
 }

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.trash.TrashClient;
+import io.curvefs.client.meta.usage.OwnerUsage;
 import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.text.CheckpointNames;
 import io.curvefs.client.tree.TreeJobContext;
@@ -18,6 +19,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.Acl;
+import io.curvefs.posix.QuotaOwners;
 import io.curvefs.proto.CloneTree;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
@@ -26,6 +28,7 @@ import io.curvefs.proto.KeptEntry;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.Quota;
+import io.curvefs.proto.QuotaOwner;
 import io.curvefs.proto.ResumeAfterLoss;
 import io.curvefs.proto.ResumeEvent;
 import io.curvefs.proto.SetAttributes;
@@ -37,6 +40,7 @@ import io.curvefs.proto.WritebackResult;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -409,6 +413,26 @@ class ResumeJobTest extends LostFileFixture {
 
     assertThat(resume()).filteredOn(ResumeEvent::hasStillHeld).hasSize(2);
     assertThat(names(child(ASIDE))).containsExactly("step2.pt.lost");
+  }
+
+  @Test
+  void held_entries_do_not_fill_the_quota_of_their_owner() throws IOException {
+    QuotaClient quotas = new QuotaClient(mount.meta);
+    QuotaOwner owner = QuotaOwners.user(OWNER);
+    quotas.setForOwner(owner, null);
+    OwnerUsage usage;
+    do {
+      mount.meta.scheduler().pause(Duration.ofMillis(20));
+      usage = quotas.countOwners(List.of(owner), Duration.ofSeconds(30));
+    } while (usage.isCounting());
+    long max = usage.of(owner).getBytes() + 5 * LARGE;
+    play("step1.pt !step2.pt step3.pt step4.pt -step3.pt -step4.pt step5.pt");
+    quotas.setForOwner(owner, Quota.newBuilder().setBytesMax(max).build());
+    try {
+      assertThat(resume()).filteredOn(ResumeEvent::hasStillHeld).hasSize(2);
+    } finally {
+      quotas.setForOwner(owner, null);
+    }
   }
 
   @Test
