@@ -15,7 +15,7 @@ from typing import Any
 
 from harness import usage
 from harness.cluster import DATA_GROUPS, FILE_SYSTEM, KEYS, Build, Cluster, Directory, System
-from harness.host import HOME, MIB, Finished, Host, T, install, progress, require
+from harness.host import HOME, MIB, Finished, Host, install, progress, require
 from harness.report import Json, number
 from harness.store import Store, start_store
 
@@ -93,7 +93,7 @@ class Fixture:
         self.host.callback(peer.cache, "evict", root)
         return peer
 
-    def turns(self, systems: Sequence[T], warmups: int = 0) -> Iterator[T]:
+    def turns[T](self, systems: Sequence[T], warmups: int = 0) -> Iterator[T]:
         """Yields each system once a round, in alternating order. Warm-up rounds are not recorded."""
         warmups = max(warmups, self.options.warmup_rounds)
         for current in range(1 if self.options.smoke else 1 - warmups, self.options.rounds + 1):

@@ -29,7 +29,7 @@ from pathlib import Path
 
 from harness.cluster import FILE_SYSTEM, Cluster, metrics_page
 from harness.fixture import Fixture, charge
-from harness.host import MIB, BenchError, T, parallel, progress, require
+from harness.host import MIB, BenchError, parallel, progress, require
 from harness.options import Parser, at_least
 from harness.report import Json
 from harness.workloads import dataset_file_name
@@ -64,7 +64,7 @@ class Job:
         self.root, self.name, self.done = root, name, threading.Event()
         self.written, self.call_seconds = [0] * WRITERS, list[float]()
 
-    def timed(self, call: Callable[..., T], *arguments: object) -> T:
+    def timed[T](self, call: Callable[..., T], *arguments: object) -> T:
         begun = time.monotonic()
         result = call(*arguments)
         self.call_seconds.append(time.monotonic() - begun)
