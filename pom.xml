@@ -85,7 +85,7 @@
     <flatten-plugin.version>1.10.2</flatten-plugin.version>
     <jar-plugin.version>3.5.1</jar-plugin.version>
     <os-plugin.version>1.7.1</os-plugin.version>
-    <spotless-plugin.version>3.12.0</spotless-plugin.version>
+    <spotless-plugin.version>2.46.1</spotless-plugin.version> <!-- later ones refuse that formatter on JDK 25 -->
     <protobuf-plugin.version>0.6.1</protobuf-plugin.version>
 
     <!-- It runs in Maven's JVM, which .mvn/jvm.config opens to it. -->
