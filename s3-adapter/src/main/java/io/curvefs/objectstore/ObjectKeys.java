@@ -32,6 +32,10 @@ public final class ObjectKeys {
   private static final Pattern BLOCK_OR_BACKUP =
       Pattern.compile(BLOCK.pattern() + "|" + UUID + "/meta/[0-9]{8}T[0-9]{6}[.][0-9]{3}Z/");
 
+  /** Only the marker and the objects of {@link BucketOwnership} have an extension. */
+  private static final Pattern FOREIGN_SUFFIX =
+      Pattern.compile(".*[.](?!(json|heartbeat|revoked)$)[A-Za-z][A-Za-z0-9]*");
+
   /** 2^64 divided by the golden ratio: multiplying by it scatters neighbours and strides alike. */
   private static final long SCATTER = 0x9E3779B97F4A7C15L;
 
@@ -82,6 +86,14 @@ public final class ObjectKeys {
   public static boolean isBlockOrBackup(String key) {
     return (key.contains("/data/") || key.contains("/meta/"))
         && BLOCK_OR_BACKUP.matcher(key).find();
+  }
+
+  /**
+   * Whether a suffix has a file extension with which no key ends. Lifecycle rules for such suffixes
+   * are accepted, so a new kind of key must not have another extension, nor end with a user's text.
+   */
+  public static boolean isForeignSuffix(String suffix) {
+    return FOREIGN_SUFFIX.matcher(suffix).matches();
   }
 
   /** Key of the object that marks a prefix as a CurveFS file system. */

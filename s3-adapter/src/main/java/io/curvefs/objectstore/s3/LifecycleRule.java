@@ -1,5 +1,7 @@
 package io.curvefs.objectstore.s3;
 
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.slice.ChunkLayout;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Pattern;
@@ -17,12 +19,8 @@ record LifecycleRule(Element xml) {
   /** The classes whose objects must be restored before a read. Google has none. */
   private static final Pattern ARCHIVE_CLASS = Pattern.compile("(?i)GLACIER|.*ARCHIVE");
 
-  /** A block is our largest object. */
-  private static final long OBJECT_BYTES_MAX = 4 << 20;
-
-  /** Matches a suffix with a file extension that none of our keys has. */
-  private static final Pattern FOREIGN_SUFFIX =
-      Pattern.compile(".*[.](?!(json|heartbeat|revoked)$)[A-Za-z][A-Za-z0-9]*");
+  /** A block is our largest object. MinIO compares the size that it has after encryption. */
+  private static final long OBJECT_BYTES_MAX = ChunkLayout.BLOCK_BYTES / 8 * 9;
 
   /** Describes what the rule does to current objects below the prefix, if it destroys them. */
   Optional<String> harmTo(String prefix) {
@@ -77,12 +75,14 @@ record LifecycleRule(Element xml) {
             .filter(LifecycleRule::isLeaf)
             .map(element -> element.getTextContent().strip())
             .toList();
+    if (has("Not")) { // any other condition could be the negated one
+      return find("Not", "*").allMatch(element -> element.getNodeName().equals("Prefix"))
+          && texts("Not", "Prefix").anyMatch(not -> !not.isEmpty() && prefix.startsWith(not));
+    }
     return texts("ObjectSizeGreaterThan")
             .anyMatch(
                 size -> size.matches("[0-9]{1,18}") && Long.parseLong(size) >= OBJECT_BYTES_MAX)
-        || (!suffixes.isEmpty() && suffixes.stream().allMatch(FOREIGN_SUFFIX.asMatchPredicate()))
-        || (!has("Not", "Key")
-            && texts("Not", "Prefix").anyMatch(not -> !not.isEmpty() && prefix.startsWith(not)));
+        || (!suffixes.isEmpty() && suffixes.stream().allMatch(ObjectKeys::isForeignSuffix));
   }
 
   private static boolean isLeaf(Element element) {
