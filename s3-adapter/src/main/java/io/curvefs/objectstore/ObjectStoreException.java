@@ -1,6 +1,7 @@
 package io.curvefs.objectstore;
 
 import java.io.IOException;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -10,6 +11,9 @@ import org.jspecify.annotations.Nullable;
 public final class ObjectStoreException extends IOException {
   /** Starts the ids of the failed request, with which a message may end. */
   public static final String REQUEST_IDS = " [request id ";
+
+  private static final Pattern BRACKETED_IDS =
+      Pattern.compile(Pattern.quote(REQUEST_IDS) + "[^]]*]");
 
   /** The cause of the failure. */
   public enum Kind {
@@ -72,7 +76,6 @@ public final class ObjectStoreException extends IOException {
 
   /** Does the same for the message of another exception, which may quote one of these. */
   public static String withoutRequestIds(String message) {
-    int ids = message.lastIndexOf(REQUEST_IDS);
-    return ids < 0 ? message : message.substring(0, ids);
+    return BRACKETED_IDS.matcher(message).replaceAll("");
   }
 }

@@ -1,6 +1,7 @@
 package io.curvefs.client.activity;
 
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.proto.MountTrouble;
 import io.curvefs.proto.MountTrouble.Kind;
 import io.curvefs.proto.MountTroubles;
@@ -94,8 +95,12 @@ public final class MountTroubleTracker {
     return report.build();
   }
 
-  /** Keeps both ends of a long cause, because the fix is at its end. */
-  private static MountTrouble.Builder trouble(Kind kind, String cause) {
+  /**
+   * Leaves out request ids, so that equal causes can be recognized. Keeps both ends of a long
+   * cause, because the fix is at its end.
+   */
+  private static MountTrouble.Builder trouble(Kind kind, String message) {
+    String cause = ObjectStoreException.withoutRequestIds(message);
     int half = CAUSE_CHARS_MAX / 2;
     return MountTrouble.newBuilder()
         .setKind(kind)

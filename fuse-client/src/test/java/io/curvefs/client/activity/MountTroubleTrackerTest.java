@@ -60,6 +60,15 @@ class MountTroubleTrackerTest {
   }
 
   @Test
+  void request_ids_are_left_out_so_that_equal_failures_have_equal_causes() {
+    String ids = ObjectStoreException.REQUEST_IDS + "ABCDEF, host id " + "x".repeat(600) + "]";
+    tracker.onFailure(
+        new ObjectStoreException(ObjectStoreException.Kind.REJECTED, "why" + ids + ": the fix"));
+
+    assertThat(causes()).containsExactly("why: the fix");
+  }
+
+  @Test
   void a_wait_of_half_a_minute_is_reported_for_a_day_with_or_without_a_cause() {
     service.record("why");
     tracker.onWait(Duration.ofSeconds(29));

@@ -20,7 +20,8 @@ import java.util.stream.Collectors;
 /** Words what the mounts have reported, and their silence. Mounts with one cause share a line. */
 final class MountFindings {
   /** The parts in which the messages of one cause differ: names of objects, numbers and ids. */
-  private static final Pattern DETAILS = Pattern.compile("'[^' ]*'|[^\\s(),:;']*\\d[^\\s(),:;']*");
+  private static final Pattern DETAILS =
+      Pattern.compile("s3://.*?(?=: )|reading '.*?' failed|'[^' ]*'|[^\\s(),:;']*\\d[^\\s(),:;']*");
 
   private record Report(Client mount, MountTrouble trouble) {}
 

@@ -291,6 +291,21 @@ class StatusReportTest {
   }
 
   @Test
+  void mounts_that_fail_to_read_different_imported_files_share_a_line() {
+    for (String key : List.of("cats/tabby.jpg", "dogs/great dane.jpg", "o'hare (east).png")) {
+      String cause =
+          "cannot read s3://pets/%s: reading '%s' failed: the object is archived"
+              .formatted(key, key);
+      clients.add(
+          mount("gpu" + clients.size(), "/mnt", 1)
+              .setTroubles(trouble(Kind.FAILED_CALLS, cause, 0))
+              .build());
+    }
+
+    assertThat(problems()).hasSize(1);
+  }
+
+  @Test
   void a_silent_or_vanished_mount_is_named_but_is_a_problem_only_with_pending_data() {
     clients.add(mount("gpu1", "/home", 1).build());
     clients.add(mount("gpu1", "/train", 1).setHeartbeatAgeMillis(15_000).build());

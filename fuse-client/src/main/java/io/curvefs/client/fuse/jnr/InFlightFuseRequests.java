@@ -127,8 +127,8 @@ final class InFlightFuseRequests {
     @GuardedBy("this")
     private boolean hasEnded;
 
-    @GuardedBy("this")
-    private boolean mayBeOvertaken;
+    /** Whether it is in an {@linkplain IdleRequests idle wait}, even if it cannot be repeated. */
+    private volatile boolean mayBeOvertaken;
 
     private InFlightRequest(long header, boolean isReplayed) {
       int sent = NativeMemory.getInt(header + OPCODE);
@@ -186,6 +186,7 @@ final class InFlightFuseRequests {
      * page that a later write holds, so only a release still follows the request.
      */
     synchronized void setMayBeOvertaken(boolean isWaiting) {
+      activeSince = nanoTime.getAsLong();
       mayBeOvertaken = isWaiting;
       notifyAll();
     }
@@ -364,7 +365,7 @@ final class InFlightFuseRequests {
         abandonIfKilled(request);
       }
       request.isSlow = true;
-      if (!request.waitsIndefinitely()) {
+      if (!request.waitsIndefinitely() && !request.mayBeOvertaken) {
         longest = Math.max(longest, now - request.activeSince);
       }
       if (!request.waitsIndefinitely() && now - request.began >= LOG_NANOS) {

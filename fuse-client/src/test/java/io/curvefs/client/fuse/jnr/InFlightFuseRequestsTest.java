@@ -15,6 +15,8 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 @Timeout(60)
 class InFlightFuseRequestsTest {
@@ -183,6 +185,25 @@ class InFlightFuseRequestsTest {
 
     append.end();
     release.join();
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {READ, WRITE})
+  void a_wait_for_the_upload_of_another_host_is_no_stall(int opcode) throws Exception {
+    FuseRequestThreadPool threads =
+        new FuseRequestThreadPool(
+            0, () -> FuseRequestThreadPool.ExitReason.FAILED, () -> {}, Duration.ZERO);
+    IdleRequests idle = new IdleRequests(requests, new FuseRequestGate(), threads);
+    waiting(opcode, 1, 5, ALIVE);
+
+    idle.runIdle(
+        cancellation -> {
+          nanos += Duration.ofSeconds(40).toNanos();
+          assertThat(requests.check()).isZero();
+        });
+    nanos += 7;
+
+    assertThat(requests.check()).isEqualTo(Duration.ofNanos(7));
   }
 
   private static void awaitEnd(Thread thread) {
