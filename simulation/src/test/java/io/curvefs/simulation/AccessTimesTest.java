@@ -280,6 +280,23 @@ class AccessTimesTest {
   }
 
   @Test
+  void a_time_that_is_set_while_an_earlier_read_is_being_reported_wins() {
+    ScriptedCluster.run(
+        1,
+        test -> {
+          InodeId file = file(test, "restored", OLD);
+          Host reader = new Host(test, "reader");
+          reader.read(file);
+          test.until("the report", () -> reader.mount.requests("RECORD_READS") > 0);
+          reader.touch(file, OLD);
+          test.pause(ARRIVAL);
+
+          assertThat(storedDays(test, file)).isEqualTo(40);
+          assertThat(reader.daysUnread(file)).isEqualTo(40);
+        });
+  }
+
+  @Test
   void without_opens_a_stat_counts_only_for_a_file_whose_pages_the_kernel_may_have() {
     ScriptedCluster.run(
         1,

@@ -10,11 +10,15 @@ import io.curvefs.posix.AccessTimes;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.runtime.rpc.Deadline;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
-import java.util.Set;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -42,8 +46,11 @@ public final class AccessTimeTracker implements HandoverParticipant, AutoCloseab
   private static final Duration RETRY_DELAY = Duration.ofSeconds(10);
   private static final Duration OPEN_FILES_PERIOD = Duration.ofMinutes(5);
 
-  /** How long an unmount or an upgrade waits for the last report. */
-  private static final Duration FINAL_WAIT = Duration.ofSeconds(3);
+  /** How long an unmount, an upgrade or a change of an access time waits for a report. */
+  private static final Duration WAIT_MAX = Duration.ofSeconds(3);
+
+  private static final CompletableFuture<Boolean> NOT_SENT =
+      CompletableFuture.completedFuture(true);
 
   /** So many files are reported without a delay. */
   private static final int EAGER_FILES = 1 << 16;
@@ -54,7 +61,10 @@ public final class AccessTimeTracker implements HandoverParticipant, AutoCloseab
   private final MetaClient meta;
   private final OpenFiles files;
   private final Executor thread;
-  private final Set<InodeId> waiting = ConcurrentHashMap.newKeySet();
+
+  /** The files to report, each with the end of the last report that has included it. */
+  private final Map<InodeId, CompletableFuture<Boolean>> waiting = new ConcurrentHashMap<>();
+
   private final AtomicBoolean isScheduled = new AtomicBoolean();
   private final AtomicBoolean isReporting = new AtomicBoolean();
   private final AtomicBoolean hasOverflowed = new AtomicBoolean();
@@ -90,17 +100,29 @@ public final class AccessTimeTracker implements HandoverParticipant, AutoCloseab
   /** Makes an access time that a program sets win over earlier reads, also unknown ones. */
   void beforeSet(SetAttributes.Builder set) {
     if (set.hasAtime()) {
-      waiting.remove(new InodeId(set.getInode()));
+      CompletableFuture<Boolean> report = waiting.remove(new InodeId(set.getInode()));
+      if (report != null && !report.isDone()) {
+        await(report); // it could reach the log after the change
+      }
       long since = meta.fileSystem().getReadsTrackedSince();
       set.setAtimeIsExact(since != 0 && set.getAtime().getSeconds() < since);
     }
   }
 
+  private void await(CompletableFuture<Boolean> report) {
+    try {
+      var unused = meta.scheduler().await(report, WAIT_MAX);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    } catch (ExecutionException | TimeoutException e) {
+      // At worst, the file looks read.
+    }
+  }
+
   void onOpened(FileHandle open, int flags) {
-    if ((flags & OpenFlags.ACCESS_MODE) == OpenFlags.WRITE_ONLY
-        || (flags & OpenFlags.NO_ATIME) != 0) {
-      open.countsAsRead = false;
-    } else {
+    if ((flags & OpenFlags.ACCESS_MODE) != OpenFlags.WRITE_ONLY
+        && (flags & OpenFlags.NO_ATIME) == 0) {
+      open.countsAsRead = true;
       onRead(open.data.inode());
     }
   }
@@ -111,7 +133,7 @@ public final class AccessTimeTracker implements HandoverParticipant, AutoCloseab
       return;
     }
     if (waiting.size() < WAITING_FILES_MAX) {
-      waiting.add(file);
+      waiting.putIfAbsent(file, NOT_SENT);
     } else if (!hasOverflowed.getAndSet(true)) {
       log.warn(
           "{} access times wait for the metaservers: further reads are not counted until they respond",
@@ -167,8 +189,15 @@ public final class AccessTimeTracker implements HandoverParticipant, AutoCloseab
 
   /** A file keeps waiting until a leader has confirmed it. */
   private void report(Duration timeout) {
-    waiting.removeIf(file -> !isDue(file)); // another mount has reported it meanwhile
-    List<InodeId> due = waiting.stream().sorted(Comparator.comparingLong(InodeId::value)).toList();
+    waiting.keySet().removeIf(file -> !isDue(file)); // another mount has reported it meanwhile
+    CompletableFuture<Boolean> ended = new CompletableFuture<>();
+    List<InodeId> due = new ArrayList<>();
+    for (InodeId file : List.copyOf(waiting.keySet())) {
+      if (waiting.replace(file, ended) != null) {
+        due.add(file);
+      }
+    }
+    due.sort(Comparator.comparingLong(InodeId::value));
     Deadline deadline = Deadline.in(meta.scheduler(), timeout);
     try {
       for (int at = 0; at < due.size(); at += EAGER_FILES) {
@@ -190,12 +219,14 @@ public final class AccessTimeTracker implements HandoverParticipant, AutoCloseab
             "cannot update the access times of {} files yet: {}", waiting.size(), e.getMessage());
       }
       isFailing = true;
+    } finally {
+      ended.complete(true);
     }
   }
 
   @Override
   public void flushAhead() {
-    report(FINAL_WAIT);
+    report(WAIT_MAX);
   }
 
   /** Reports nothing, because programs would wait. Only the reads since the flush are lost. */
@@ -204,6 +235,6 @@ public final class AccessTimeTracker implements HandoverParticipant, AutoCloseab
 
   @Override
   public void close() {
-    report(FINAL_WAIT);
+    report(WAIT_MAX);
   }
 }

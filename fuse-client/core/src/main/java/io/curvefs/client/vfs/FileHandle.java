@@ -67,7 +67,7 @@ final class FileHandle {
     this.refusesWrites = refusesWrites;
     this.isWatchedReader = isInherited && saved != null && saved.mayRead();
     this.isUpdater = isInherited && saved != null && saved.isUpdater();
-    this.countsAsRead = saved != null && saved.mayRead();
+    this.countsAsRead = isInherited && saved != null && saved.mayRead();
     this.failuresAtOpen = isInherited ? 0 : data.failures();
     this.inheritsLoss = isInherited && saved != null && saved.hasLostData();
     if (saved != null && saved.hasWritten()) {
