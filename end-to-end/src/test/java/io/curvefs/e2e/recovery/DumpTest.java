@@ -91,7 +91,7 @@ class DumpTest {
   @Test
   void a_tree_of_every_kind_of_thing_is_the_same_in_the_other_cluster() throws Exception {
     old.createFileSystem(Storage.BUCKET, "all", "--trash", "1d");
-    Mount before = old.mount("all");
+    Mount before = old.mount("all", "noatime"); // DESCRIBE lists the access times, and reads
     Shell.bash(before.root(), FILL);
     for (String clone : List.of("x", "y", "z")) {
       InProcessCommand.curvefs(
@@ -119,7 +119,7 @@ class DumpTest {
     assertThat(objects(old, dumped)).isEqualTo(objects);
     assertThat(dumped.get("trashed_inodes").asInt()).isOne();
     assertThat(loaded.get("sha256")).isEqualTo(dumped.get("sha256"));
-    Mount after = next.mount("moved");
+    Mount after = next.mount("moved", "noatime");
     assertThat(Shell.bash(after.root(), DESCRIBE))
         .contains("posix_acl_default", "posix_acl_access", "security.capability")
         .isEqualTo(described);
