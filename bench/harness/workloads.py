@@ -62,10 +62,10 @@ def dataset_file_name(number: int) -> str:
     return f"{number * 2654435761 % 2**32:08x}.jpg"
 
 
-def create_in_bulk(cluster: Cluster, directory: Path, paths: Iterable[str], size: int, age_days: int = 0) -> None:
+def create_in_bulk(cluster: Cluster, directory: Path, paths: Iterable[str], size: int) -> None:
     """Creates equal files with 'curvefs copy'. Patches one tar header, because tarfile is slower than that command."""
     template, archive = tarfile.TarInfo(""), cluster.directory / "files.tar"
-    template.size, template.mtime = size, int(time.time()) - age_days * 86400
+    template.size, template.mtime = size, int(time.time())
     header = template.tobuf(tarfile.USTAR_FORMAT)
     checksum, rest = int(header[148:154], 8), header[154:] + b"x" * size + bytes(-size % 512)
     with archive.open("wb") as out:

@@ -3,6 +3,7 @@
   opens  The builds take short alternating turns, on a new pair of mounts in each round.
   epoch  Four threads read --files files from the page cache of a default mount, first with every access time due,
          and then with none due. The reports start 2 s into the first epoch, so it must last longer to include their cost.
+         Those that are left at its end have a row of their own. A baseline is taken to have no access times.
 """
 
 import math
@@ -23,6 +24,7 @@ from harness.workloads import Item, Load, make_parents
 SMOKE = "--opens=64 --seconds=0 --files=40"
 FILES = 256
 FILE_BYTES = 4096
+CREATED_FILES = 5000  # the others are clones
 OLD_ATIME = 1_000_000_000
 QUIET_SECONDS = 12  # after a change, until files are leased and the kernel may cache their names
 ROWS = {"1 thread": 1, "4 threads": 4}
@@ -66,27 +68,37 @@ def await_access_times(paths: list[Path]) -> None:
 
 
 def epochs(bench: Fixture) -> None:
-    files = [Item(f"d{i // 1000}/f{i}", FILE_BYTES, i) for i in range(bench.options.files)]
-    load = Load(bench.host, random.Random(1).sample(files, len(files)), 4)
+    places = [divmod(i, CREATED_FILES) for i in range(bench.options.files)]
+    files = [Item(f"part{part}/d{i // 1000}/f{i}", FILE_BYTES, i) for part, i in places]
+    order = random.Random(1).sample(files, len(files))
+    load = Load(bench.host, order, 4)
     mounts = [bench.cluster(build).mount() for build in bench.builds]
     for mount in mounts:
-        make_parents(mount.root, files)
+        make_parents(mount.root, files[:CREATED_FILES])
         with bench.store.undelayed():
-            Load(bench.host, files, 16).run("create", mount.root)
-        for _ in range(3):  # compiles the code of an epoch
-            load.run("read", mount.root)
+            Load(bench.host, files[:CREATED_FILES], 16).run("create", mount.root)
+            for part in range(1, places[-1][0] + 1):
+                mount.cluster.curvefs("clone", mount.root / "part0", mount.root / f"part{part}")
+    time.sleep(0 if bench.options.smoke else QUIET_SECONDS)
+    for mount in mounts:
+        with bench.store.undelayed():
+            for _ in range(3):  # compiles the code of an epoch
+                load.run("read", mount.root)
     for mount in bench.turns(mounts):
         paths = [mount.root / file.path for file in files]
-        with ThreadPoolExecutor(16) as threads:
-            list(threads.map(make_due, paths))
-        time.sleep(0 if bench.options.smoke else QUIET_SECONDS)
+        if mount is mounts[0]:
+            with ThreadPoolExecutor(16) as threads:
+                list(threads.map(make_due, paths))
+            time.sleep(0 if bench.options.smoke else QUIET_SECONDS)
         for path in paths:
             cache(path)
         for row in "epoch, every atime due", "epoch, no atime due":
             bench.expire_attributes()
             with bench.measure(mount, row, "ops/s") as run:
                 run |= load.run("read", mount.root)
-            if mount is mounts[0]:
+            if mount is mounts[0] and "every" in row:
+                with bench.measure(mount, "reports after the epoch", "s"):
+                    await_access_times([mount.root / file.path for file in order[-100:]])
                 await_access_times(paths)
 
 

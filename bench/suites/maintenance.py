@@ -1,7 +1,7 @@
 """Duration of info, summary, fsck, gc, compact, clients, dump and load on many small files.
 
-The part 'unread' compares 'summary --unread' with 'find -atime' on a new mount, for a tree in which half of the files
-are old. A baseline runs only find.
+The part 'unread' compares 'summary --unread' with 'find -atime' on a new mount, for a tree with 100 old files.
+Both examine every file. A baseline runs only find.
 """
 
 import json
@@ -16,7 +16,7 @@ from harness.options import Parser
 from harness.workloads import create_in_bulk
 
 SMOKE = "--files=100"
-LEAKED_OBJECTS, OVERWRITTEN_FILES = 1000, 100
+LEAKED_OBJECTS, OVERWRITTEN_FILES, OLD_FILES = 1000, 100, 100
 
 
 def add_options(parser: Parser) -> None:
@@ -61,20 +61,22 @@ def measure(bench: Fixture, build: Build, host: Host) -> None:
 
 
 def find_unread(bench: Fixture, build: Build, host: Host) -> None:
-    cluster, half = bench.cluster(build, host=host), bench.options.files // 2
+    cluster = bench.cluster(build, host=host)
+    names = [f"part-{i // 1000}/file-{i % 1000}" for i in range(bench.options.files)]
     writer = cluster.mount("cache_size=0")
     with bench.store.undelayed():
-        for name, age_days in ("old", 200), ("new", 0):
-            create_in_bulk(cluster, writer.root / name, (f"part-{i // 1000}/file-{i % 1000}" for i in range(half)), 0, age_days)
+        create_in_bulk(cluster, writer.root / "tree", names, 0)
+    for name in names[:OLD_FILES]:
+        os.utime(writer.root / "tree" / name, (0, 0))
     writer.unmount()
     root = cluster.mount("cache_size=0").root
     with bench.measure(cluster, "find -atime", "s") as run:
         found = charge(run, host.run("find", root, "-type", "f", "-atime", "+90", "-printf", "x"))
-    require(len(found) == half, f"find listed {len(found)} of {half} old files")
+    require(len(found) == OLD_FILES, f"find listed {len(found)} of {OLD_FILES} old files")
     if build == bench.builds[0]:
         with bench.measure(cluster, "summary --unread", "s", reference="find -atime") as run:
             output = charge(run, cluster.curvefs("summary", FILE_SYSTEM, "--unread=90d", "--json"))
-        require(json.loads(output)["unread_files"] == half, f"summary did not count {half} old files: {output}")
+        require(json.loads(output)["unread_files"] == OLD_FILES, f"summary did not count {OLD_FILES} old files: {output}")
 
 
 def run(bench: Fixture) -> None:
