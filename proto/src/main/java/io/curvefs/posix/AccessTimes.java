@@ -54,6 +54,15 @@ public final class AccessTimes {
         : inode;
   }
 
+  /**
+   * Returns the attributes of a new copy, clone or restored file, which counts as read when it is
+   * created. The time of an archive, a snapshot or another file system may omit any number of
+   * reads.
+   */
+  public static Inode ofCopy(Inode source, Timestamp now) {
+    return source.getType() == FileType.REGULAR ? source.toBuilder().setAtime(now).build() : source;
+  }
+
   public static RecordedReads encode(Timestamp time, Collection<Long> inodes) {
     RecordedReads.Builder reads = RecordedReads.newBuilder().setTime(time);
     long previous = 0;

@@ -30,7 +30,7 @@ import picocli.CommandLine.Parameters;
           + " a file system that is stored in a bucket.",
       "The clone shares the original's objects; either can be changed or deleted without affecting"
           + " the other. Clones of imported files still need their source objects.",
-      "Links, special files, modes, times, extended attributes and ACLs are preserved,"
+      "Links, special files, modes, modification times, extended attributes and ACLs are preserved,"
           + " and owners if you have permission to set them. A clone is not a snapshot: each"
           + " file is cloned in its state at that moment.",
       "If a clone is interrupted, run the same command again to resume it."

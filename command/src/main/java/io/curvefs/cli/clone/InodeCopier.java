@@ -106,6 +106,7 @@ final class InodeCopier {
     if (!status.isSymlink() && made.permissions() != mode) {
       CloneSyscalls.setMode(copy, mode);
     }
-    CloneSyscalls.setTimes(copy, status.accessed(), status.modified());
+    CloneSyscalls.setTimes(
+        copy, (status.isRegular() ? made : status).accessed(), status.modified());
   }
 }

@@ -3,6 +3,7 @@ package io.curvefs.cli.copy;
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.copy.CopySource.Segment;
 import io.curvefs.cli.local.FileStatus;
+import io.curvefs.cli.local.NoAtimeChannel;
 import io.curvefs.cli.parallel.OrderedTasks;
 import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.cli.parallel.WorkerPool.InterruptPolicy;
@@ -20,11 +21,10 @@ import io.curvefs.proto.Xattr;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.nio.channels.FileChannel;
+import java.nio.channels.SeekableByteChannel;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.util.Arrays;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -236,7 +236,12 @@ final class CopyChecker {
         difference = compareXattrs(entry, xattrs);
       }
       if (difference.isEmpty() && data != null) {
-        return contentDifference(0, Arrays.mismatch(data, Files.readAllBytes(copy)));
+        try (SeekableByteChannel file = NoAtimeChannel.open(copy, true)) {
+          // One more byte shows a file that has grown since its size was compared.
+          ByteBuffer content = ByteBuffer.allocate(data.length + 1);
+          fill(file, content);
+          return contentDifference(0, ByteBuffer.wrap(data).mismatch(content.flip()));
+        }
       }
       return difference;
     } catch (IOException e) {
@@ -304,13 +309,13 @@ final class CopyChecker {
 
   /** Compares segment by segment. The copy must have zeros between them. */
   private String compareLarge(Path copy, long length) throws IOException {
-    FileChannel opened;
+    SeekableByteChannel opened;
     try {
-      opened = FileChannel.open(copy);
+      opened = NoAtimeChannel.open(copy, true);
     } catch (IOException e) {
       return describe(e);
     }
-    try (FileChannel file = opened) {
+    try (SeekableByteChannel file = opened) {
       byte[] zeros = new byte[buffer.length];
       ByteBuffer found = ByteBuffer.allocate(buffer.length);
       Segment next = source.read(buffer);
@@ -328,11 +333,17 @@ final class CopyChecker {
     }
   }
 
-  private static String compareRange(FileChannel file, long at, ByteBuffer found, byte[] wanted) {
+  /** Stops early at the end of the file. */
+  private static void fill(SeekableByteChannel file, ByteBuffer buffer) throws IOException {
+    for (int count = 0; count >= 0 && buffer.hasRemaining(); ) {
+      count = file.read(buffer);
+    }
+  }
+
+  private static String compareRange(
+      SeekableByteChannel file, long at, ByteBuffer found, byte[] wanted) {
     try {
-      for (int count = 0; count >= 0 && found.hasRemaining(); ) {
-        count = file.read(found, at + found.position());
-      }
+      fill(file.position(at), found);
     } catch (IOException e) {
       return describe(e);
     }

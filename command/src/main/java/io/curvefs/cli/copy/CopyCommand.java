@@ -36,7 +36,7 @@ import picocli.CommandLine.Spec;
     description = {
       "Copy a directory or a tar archive into a mount. Files are uploaded in parallel and created"
           + " in batches, which is much faster than cp or tar for small files.",
-      "Modes, ACLs, user attributes, times and links are preserved, and owners if you"
+      "Modes, ACLs, user attributes, modification times and links are preserved, and owners if you"
           + " have permission to set them."
           + " A file appears only when it is complete. Files that DST already has"
           + " are not copied again, so the same command resumes an interrupted copy."

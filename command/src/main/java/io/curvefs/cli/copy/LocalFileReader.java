@@ -2,6 +2,7 @@ package io.curvefs.cli.copy;
 
 import io.curvefs.cli.copy.CopySource.Segment;
 import io.curvefs.cli.copy.CopySource.UnreadableFileException;
+import io.curvefs.cli.local.NoAtimeChannel;
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.proto.Inode;
@@ -10,10 +11,8 @@ import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.nio.channels.FileChannel;
-import java.nio.file.LinkOption;
+import java.nio.channels.SeekableByteChannel;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
 import org.jspecify.annotations.Nullable;
 
 /** Reads the data of a local file, skips its holes, and detects changes. Not thread-safe. */
@@ -23,7 +22,7 @@ final class LocalFileReader implements AutoCloseable {
 
   private final Path path;
   private final Inode inode;
-  private final FileChannel channel;
+  private final SeekableByteChannel channel;
 
   /** Read after the open, which changes it if it makes a mount write back mapped pages. */
   private @Nullable Timestamp mtime;
@@ -44,7 +43,7 @@ final class LocalFileReader implements AutoCloseable {
     this.inode = inode;
     this.dataEnd = inode.getLength();
     try {
-      channel = FileChannel.open(path, StandardOpenOption.READ, LinkOption.NOFOLLOW_LINKS);
+      channel = NoAtimeChannel.open(path, false);
     } catch (IOException e) {
       throw new UnreadableFileException(NioExceptionMessages.reason(e));
     }
@@ -52,7 +51,8 @@ final class LocalFileReader implements AutoCloseable {
 
   /** Returns whether the file has holes, which {@link #read} then skips. Call it first. */
   boolean skipHoles() {
-    seeker = LibC.INSTANCE.open(FileNameCodec.cString(path), LibC.O_CLOEXEC, 0);
+    int flags = LibC.O_CLOEXEC | (channel instanceof NoAtimeChannel ? LibC.O_NOATIME : 0);
+    seeker = LibC.INSTANCE.open(FileNameCodec.cString(path), flags, 0);
     long hole = seeker < 0 ? -1 : LibC.INSTANCE.lseek(seeker, 0, SEEK_HOLE);
     dataEnd = hole < 0 ? dataEnd : Math.min(hole, dataEnd);
     return dataEnd < inode.getLength();
@@ -75,7 +75,7 @@ final class LocalFileReader implements AutoCloseable {
       Segment segment = new Segment(position, (int) Math.min(buffer.length, dataEnd - position));
       ByteBuffer into = ByteBuffer.wrap(buffer, 0, segment.length());
       while (into.hasRemaining()) {
-        requireUnchanged(channel.read(into, position + into.position()) >= 0);
+        requireUnchanged(channel.position(position + into.position()).read(into) >= 0);
       }
       position += segment.length();
       return segment;

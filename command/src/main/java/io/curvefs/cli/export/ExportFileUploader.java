@@ -1,6 +1,7 @@
 package io.curvefs.cli.export;
 
 import io.curvefs.cli.local.FileStatus;
+import io.curvefs.cli.local.NoAtimeChannel;
 import io.curvefs.cli.parallel.FailFastTasks;
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.objectstore.ObjectStoreException;

@@ -101,6 +101,36 @@ class UnusedSpaceTest {
     Mount.unmountAll(purger, reader);
   }
 
+  @Test
+  void copies_clones_and_restored_files_count_as_read_and_their_sources_and_checks_do_not(
+      @TempDir Path directory) {
+    Mount mount = cluster.mount(SharedCluster.newFileSystem());
+    Path tree = mount.path("tree");
+    Path archive = directory.resolve("archive.tar");
+    Shell.bash(
+        mount.root(),
+        """
+        mkdir tree; echo small > tree/small; head -c 3M /dev/urandom > tree/large; : > last
+        touch -m -d '40 days ago' tree/*; tar cf %s -C tree .; touch -a -d '40 days ago' tree/* last
+        """
+            .formatted(archive));
+    InProcessCommand.curvefs("snapshot", "create", tree, "v1").ok();
+    InProcessCommand.curvefs("snapshot", "restore", tree, "v1", mount.path("restored")).ok();
+    InProcessCommand.curvefs("clone", tree, mount.path("cloned")).ok();
+    InProcessCommand.curvefs("copy", archive, mount.path("unpacked")).ok();
+    InProcessCommand.curvefs("copy", tree, mount.path("copied")).ok();
+    assertThat(Shell.bash(mount.root(), "find . -type f -atime +30 | sort | xargs"))
+        .isEqualTo("./last ./tree/large ./tree/small\n");
+
+    Shell.bash(mount.root(), "touch -a -d '40 days ago' */*");
+    InProcessCommand.curvefs("copy", "--check", tree, mount.path("copied")).ok();
+    Shell.bash(mount.root(), "cat last");
+    mount.unmount(); // sends the last report
+    mount.mount();
+    assertThat(Shell.bash(mount.root(), READ_FILES)).isEqualTo("./last\n");
+    mount.unmount();
+  }
+
   private static List<Long> freed(Path tree) {
     return json("snapshot", "list", "--freed", tree)
         .valueStream()

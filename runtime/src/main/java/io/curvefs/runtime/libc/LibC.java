@@ -1,5 +1,6 @@
 package io.curvefs.runtime.libc;
 
+import java.nio.ByteBuffer;
 import jnr.ffi.LibraryLoader;
 import jnr.ffi.annotations.In;
 import jnr.ffi.annotations.Out;
@@ -65,6 +66,9 @@ public interface LibC {
   long pread(int descriptor, long buffer, long count, long offset);
 
   long pread(int descriptor, @Out byte[] buffer, long count, long offset);
+
+  /** Reads to the buffer's position, and does not advance it. */
+  long pread(int descriptor, @Out ByteBuffer buffer, long count, long offset);
 
   long preadv2(int descriptor, @In long[] vector, int count, long offset, int flags);
 

@@ -1,6 +1,7 @@
 package io.curvefs.admin.dump;
 
 import io.curvefs.metaserver.store.UnownedBucketMarker;
+import io.curvefs.posix.AccessTimes;
 import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
@@ -81,6 +82,12 @@ public record DumpHeader(
             : null,
         fileSystem.hasReadsTrackedSince() ? Long.valueOf(fileSystem.getReadsTrackedSince()) : null,
         ownerQuotas);
+  }
+
+  /** Whether its access times miss more than a day of reads, if they are loaded at this time. */
+  boolean omitsReads(Timestamp now) {
+    return readsTrackedSince == null
+        || now.getSeconds() - time.getSeconds() > AccessTimes.PERIOD_SECONDS;
   }
 
   /** Returns the sources whose keys must be given again after a load into this bucket. */

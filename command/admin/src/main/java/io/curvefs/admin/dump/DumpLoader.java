@@ -178,7 +178,7 @@ public record DumpLoader(SessionOpener sessions, AdminClient client, String name
                     .setCacheCluster(cacheCluster)
                     .setSliceSecondsMin(SliceIdReuseGuard.sliceSecondsMin(dump.objects()))
                     .setSmallWrites(dump.header().smallWrites())
-                    .setUntrackedReads(dump.header().readsTrackedSince() == null)
+                    .setUntrackedReads(dump.header().omitsReads(client.scheduler().now()))
                     .setBackupIntervalSeconds(dump.header().backupIntervalSeconds())
                     .setTrashSeconds(dump.header().trashSeconds()));
     // also closed on Ctrl-C, so the next load need not wait for it to expire

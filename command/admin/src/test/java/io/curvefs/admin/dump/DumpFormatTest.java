@@ -13,6 +13,7 @@ import io.curvefs.id.SliceId;
 import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileSpan;
+import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.Inode;
@@ -205,6 +206,18 @@ class DumpFormatTest {
             "\"addressing_style\":\"path\",\"sse\":\"kms\",\"sse_kms_key_id\":\"alias/train\","
                 + "\"storage_class\":\"STANDARD_IA\",\"requester_pays\":true,");
     assertThat(reader(dump).header()).isEqualTo(header);
+  }
+
+  @Test
+  void a_dump_omits_reads_if_they_were_not_tracked_or_it_is_more_than_a_day_old() {
+    FileSystem.Builder source = FileSystem.newBuilder();
+    assertThat(DumpHeader.of(source.build(), "", TIME, 0, List.of()).omitsReads(TIME)).isTrue();
+
+    DumpHeader header =
+        DumpHeader.of(source.setReadsTrackedSince(0).build(), "", TIME, 0, List.of());
+    Timestamp.Builder now = TIME.toBuilder();
+    assertThat(header.omitsReads(now.setSeconds(TIME.getSeconds() + 86_400).build())).isFalse();
+    assertThat(header.omitsReads(now.setSeconds(TIME.getSeconds() + 86_401).build())).isTrue();
   }
 
   @Test

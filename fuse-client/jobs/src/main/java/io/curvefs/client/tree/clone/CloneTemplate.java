@@ -6,6 +6,7 @@ import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.copy.CopyPermissions;
 import io.curvefs.client.tree.copy.CopyRules;
+import io.curvefs.posix.AccessTimes;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.ImportRecord;
@@ -14,6 +15,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeContents;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.NewEntry;
+import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.Xattr;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.ReferencedObjectSet;
@@ -87,6 +89,13 @@ public record CloneTemplate(
     NewEntry.Builder imported = entry.toBuilder();
     imported.getInodeBuilder().getExtrasBuilder().setImported(record);
     return new CloneTemplate(source, imported.build(), ownerLost, attributesLost);
+  }
+
+  /** See {@link AccessTimes#ofCopy}. */
+  CloneTemplate createdAt(Timestamp now) {
+    NewEntry created =
+        entry.toBuilder().setInode(AccessTimes.ofCopy(entry.getInode(), now)).build();
+    return new CloneTemplate(source, created, ownerLost, attributesLost);
   }
 
   public static boolean mayCopy(JobCaller caller, Inode original, ByteString xattr) {

@@ -67,7 +67,9 @@ public record LiveCloneMode(
 
   @Override
   public CloneTemplate template(ByteString name, InodeContents original) throws ErrorCodeException {
-    CloneTemplate template = CloneTemplate.of(name, original, job.caller(), defaultGroup);
+    CloneTemplate template =
+        CloneTemplate.of(name, original, job.caller(), defaultGroup)
+            .createdAt(mount.meta().clock().now());
     if (!isRestore) {
       return template;
     }

@@ -10,6 +10,7 @@ import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.posix.AccessTimes;
 import io.curvefs.proto.CopyEntry;
 import io.curvefs.proto.CopyTree;
 import io.curvefs.proto.FileType;
@@ -68,7 +69,7 @@ public final class CopyJob {
     copy = new CopyContext(job, vfs);
     batches = new CopyBatcher(copy, uploader);
     writer = new CopyFileWriter(copy);
-    ownership = new CopyOwnership(job, request.getArchive());
+    ownership = new CopyOwnership(job, copy.meta.clock(), request.getArchive());
     destination = new CopyDestination(copy, request, batches, ownership);
   }
 
@@ -228,7 +229,7 @@ public final class CopyJob {
     writer.writeIfDifferent(
         parent,
         name,
-        permitted,
+        AccessTimes.ofCopy(permitted, copy.meta.clock().now()),
         new CopyComparison(copy, existing, wanted, entry.getXattrsList()),
         beforeReplacing,
         input);

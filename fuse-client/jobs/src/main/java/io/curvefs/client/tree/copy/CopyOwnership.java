@@ -2,17 +2,19 @@ package io.curvefs.client.tree.copy;
 
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.posix.AccessTimes;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.runtime.time.HostClock;
 
 /** Decides the owner, group, mode and ACLs of a copied entry. Thread-safe. */
-record CopyOwnership(TreeJobContext job, boolean isArchive) {
+record CopyOwnership(TreeJobContext job, HostClock clock, boolean isArchive) {
   private static final int SETGID = 02000;
 
   /** Returns the attributes of a new inode, and counts it if it loses its owner or group. */
   Inode ofNew(Inode source, Attributes parent) {
     countIfLost(source, parent);
-    Inode inode = of(source, parent);
+    Inode inode = AccessTimes.ofCopy(of(source, parent), clock.now());
     if (((inode.getMode() ^ source.getMode()) & 0777) != 0
         || !CopyPermissions.hasSameAcls(source, inode)) {
       job.count(CopyJob.ACCESS_REDUCED, 1);
