@@ -29,7 +29,7 @@ public record StrandedWrites(int session, long version, List<FileSpan> spans) {
    * @return the current data version if it is certain that none has
    */
   public OptionalLong versionIfUntouched(MetaClient meta, InodeId file) throws ErrorCodeException {
-    ReadReply reply = compare(meta, file);
+    ReadReply reply = compare(meta, file, List.of(meta.pendingWrites().session()));
     if (reply.getInodesCount() == 0) {
       return OptionalLong.of(version); // the commit reports that the file is gone
     }
@@ -39,16 +39,17 @@ public record StrandedWrites(int session, long version, List<FileSpan> spans) {
 
   /** Like {@link #versionIfUntouched}, but tells a recorded change from a missing record. */
   public OtherWrites otherWrites(MetaClient meta, InodeId file) throws ErrorCodeException {
-    return OtherWrites.of(compare(meta, file));
+    return OtherWrites.of(compare(meta, file, meta.pendingWrites().recentSessions()));
   }
 
-  private ReadReply compare(MetaClient meta, InodeId file) throws ErrorCodeException {
+  private ReadReply compare(MetaClient meta, InodeId file, List<Integer> ownSessions)
+      throws ErrorCodeException {
     WritesSince.Builder writes =
         WritesSince.newBuilder()
             .setVersion(version)
             .addAllSpans(spans)
             .addOwnSessions(session)
-            .addOwnSessions(meta.pendingWrites().session());
+            .addAllOwnSessions(ownSessions);
     GetInodes.Builder get = GetInodes.newBuilder().addIds(file.value()).setCompared(writes);
     return meta.reads().read(file, ReadRequest.newBuilder().setGetInodes(get));
   }

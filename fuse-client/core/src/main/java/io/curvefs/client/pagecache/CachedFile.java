@@ -160,6 +160,12 @@ final class CachedFile {
 
   synchronized void changedLocally(long previous, long dataVersion) {
     state.onChangedLocally(previous, dataVersion);
+    for (CachedHandle handle : mappable) {
+      FileHandleRecord saved = handle.saved;
+      if (saved != null && previous > 0 && saved.pagesVersion() >= previous) {
+        saved.advancePagesVersion(dataVersion); // no other mount's change lies in between
+      }
+    }
   }
 
   /**

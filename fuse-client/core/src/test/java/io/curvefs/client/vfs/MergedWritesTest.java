@@ -10,6 +10,7 @@ import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.file.ServedData;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCodeException;
@@ -396,8 +397,14 @@ class MergedWritesTest extends OnLocalMount {
   }
 
   private void crashWorker() throws IOException {
+    crashWorker(false);
+  }
+
+  private void crashWorker(boolean losesSession) throws IOException {
     MountState left = vfs.state().afterCrash();
-    mount.meta.detach();
+    if (!losesSession) {
+      mount.meta.detach();
+    }
     mount.crash();
     mount = new LocalMount(cluster, fileSystem, LEASED, left);
     vfs = mount.vfs;
@@ -413,6 +420,30 @@ class MergedWritesTest extends OnLocalMount {
       other.vfs.writes().writePages(there.handle, 2L * i * PAGE, random(2, PAGE), true);
     }
     Objects.requireNonNull(other.data.find(file)).flush();
+    vfs.resume();
+
+    assertPageFailsOrIsStored(page, fails);
+  }
+
+  @Test
+  void the_next_worker_knows_that_the_pages_include_this_mounts_commits() throws IOException {
+    assertPageFailsOrIsStored(0, false);
+
+    assertThat(FileHandleRecord.inherit(vfs.state().afterCrash()))
+        .extracting(FileHandleRecord::pagesVersion)
+        .containsExactly(mount.namespace.lastKnown(file).dataVersion());
+  }
+
+  @ParameterizedTest
+  @CsvSource({"1, false", "0, true"})
+  void the_writes_of_an_earlier_workers_lost_session_are_no_other_hosts(int page, boolean fails)
+      throws IOException {
+    crashWorker(); // this worker gets no notices
+    other.vfs.writes().writePages(there.handle, 0, random(2, PAGE), true);
+    Objects.requireNonNull(other.data.find(file)).flush();
+    vfs.writes().writePages(here.handle, PAGE, random(4, PAGE), true);
+    Objects.requireNonNull(mount.data.find(file)).flush();
+    crashWorker(true);
     vfs.resume();
 
     assertPageFailsOrIsStored(page, fails);

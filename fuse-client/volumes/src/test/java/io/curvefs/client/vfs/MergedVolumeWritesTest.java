@@ -10,6 +10,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.client.file.ServedData;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalVolumeMount;
@@ -373,8 +374,14 @@ class MergedVolumeWritesTest {
   }
 
   private void crashWorker() throws IOException {
+    crashWorker(false);
+  }
+
+  private void crashWorker(boolean losesSession) throws IOException {
     MountState left = vfs.state().afterCrash();
-    mount.meta.detach();
+    if (!losesSession) {
+      mount.meta.detach();
+    }
     mount.crash();
     mount = new LocalVolumeMount(cluster, fileSystem, UnaryOperator.identity(), left, LEASED);
     vfs = mount.vfs;
@@ -390,6 +397,30 @@ class MergedVolumeWritesTest {
       other.vfs.writes().writePages(there.handle, 2L * i * PAGE, random(2, PAGE), true);
     }
     Objects.requireNonNull(other.contents.find(file)).flush();
+    vfs.resume();
+
+    assertPageFailsOrIsStored(page, fails);
+  }
+
+  @Test
+  void the_next_worker_knows_that_the_pages_include_this_mounts_commits() throws IOException {
+    assertPageFailsOrIsStored(0, false);
+
+    assertThat(FileHandleRecord.inherit(vfs.state().afterCrash()))
+        .extracting(FileHandleRecord::pagesVersion)
+        .containsExactly(mount.namespace.lastKnown(file).dataVersion());
+  }
+
+  @ParameterizedTest
+  @CsvSource({"1, false", "0, true"})
+  void the_writes_of_an_earlier_workers_lost_session_are_no_other_hosts(int page, boolean fails)
+      throws IOException {
+    crashWorker(); // this worker gets no notices
+    other.vfs.writes().writePages(there.handle, 0, random(2, PAGE), true);
+    Objects.requireNonNull(other.contents.find(file)).flush();
+    vfs.writes().writePages(here.handle, PAGE, random(4, PAGE), true);
+    Objects.requireNonNull(mount.contents.find(file)).flush();
+    crashWorker(true);
     vfs.resume();
 
     assertPageFailsOrIsStored(page, fails);

@@ -474,7 +474,7 @@ final class CommitMerger {
           WritesSince.newBuilder()
               .setVersion(since)
               .addAllSpans(spans.toList())
-              .addOwnSessions(store.meta().pendingWrites().session());
+              .addAllOwnSessions(store.meta().pendingWrites().recentSessions());
       blocks.stream()
           .map(block -> block.basis().session())
           .distinct()

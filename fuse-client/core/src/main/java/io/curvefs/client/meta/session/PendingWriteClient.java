@@ -74,6 +74,12 @@ public final class PendingWriteClient {
     return sessions.latestId();
   }
 
+  /** Returns that session, and the expired one that it replaces, if any. Never waits. */
+  public List<Integer> recentSessions() {
+    int previous = sessions.previousId();
+    return previous == 0 ? List.of(session()) : List.of(session(), previous);
+  }
+
   /** Whether this mount's journal has the data of a writer. Never waits. */
   public boolean holds(long writer) {
     return rpc.journal().getWritersList().contains(writer);

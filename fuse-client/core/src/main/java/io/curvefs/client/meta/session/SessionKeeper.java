@@ -403,6 +403,12 @@ public final class SessionKeeper implements AutoCloseable {
     return session == null ? 0 : session.id.value();
   }
 
+  /** Returns the id of the expired session that the latest one replaces, or 0. */
+  int previousId() {
+    ClientSession session = current;
+    return session == null ? 0 : session.previous;
+  }
+
   /** Whether this session's lease is certain to be valid now. */
   synchronized boolean isCurrent(SessionId id) {
     return current != null && current.id.equals(id) && current.isCurrent();
