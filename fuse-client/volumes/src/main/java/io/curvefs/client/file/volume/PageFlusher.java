@@ -198,13 +198,21 @@ final class PageFlusher {
 
   private void fillUnwritten(BlockRun run, long fileValid, BlockMapCache.FileVersion version)
       throws IOException {
-    for (long block = run.fileBlock(); block < run.end(); block++) {
-      if (!pages.isWhole(block)
-          && !(pages.isAllWritten(block)
-              && served.isUnchanged(pages.repeatedVersion(block), version.dataVersion()))) {
-        fill(block, run, fileValid, version);
+    long begin = run.fileBlock();
+    for (long block = begin; block <= run.end(); block++) {
+      if (block == run.end() || !needsFill(block, version)) {
+        if (begin < block) {
+          fill(run.part(begin, block), fileValid, version);
+        }
+        begin = block + 1;
       }
     }
+  }
+
+  private boolean needsFill(long block, BlockMapCache.FileVersion version) {
+    return !pages.isWhole(block)
+        && !(pages.isAllWritten(block)
+            && served.isUnchanged(pages.repeatedVersion(block), version.dataVersion()));
   }
 
   /** Writes all pages. No write is in flight when this returns or throws. */
@@ -367,19 +375,27 @@ final class PageFlusher {
   }
 
   /**
-   * Reads the unwritten part of a block into its page. May run on any thread, but only on one at a
-   * time per block.
+   * Reads the unwritten parts of adjacent blocks into their pages, with one transfer. May run on
+   * any thread, but only on one at a time per block.
    */
-  private void fill(long block, BlockRun where, long fileValid, BlockMapCache.FileVersion version)
+  private void fill(BlockRun run, long fileValid, BlockMapCache.FileVersion version)
       throws IOException {
-    long valid = where.isHole() ? 0 : fileValid - block * BLOCK;
-    ByteBuffer before = ZEROS;
-    if (valid > 0) {
-      before = store.devices().read(where.part(block, block + 1).range());
-      BounceBuffer.zeroFrom(before, valid);
+    long valid = run.isHole() ? 0 : fileValid - run.fileBlock() * BLOCK;
+    long stored = valid <= 0 ? 0 : Math.min(run.count(), (valid - 1) / BLOCK + 1);
+    ByteBuffer read =
+        stored == 0
+            ? ZEROS
+            : store.devices().read(run.part(run.fileBlock(), run.fileBlock() + stored).range());
+    for (int i = 0; i < run.count(); i++) {
+      ByteBuffer before = ZEROS;
+      if (i < stored) {
+        before = read.slice(i * BLOCK, BLOCK);
+        BounceBuffer.zeroFrom(before, valid - (long) i * BLOCK);
+      }
+      long block = run.fileBlock() + i;
+      written.lostBases.require(pages, block, before.slice(0, BLOCK), version.dataVersion());
+      pages.fill(block, before);
     }
-    written.lostBases.require(pages, block, before.slice(0, BLOCK), version.dataVersion());
-    pages.fill(block, before);
   }
 
   private void takeEarmarked(BlockRun hole, long committedLength) throws IOException {
@@ -439,7 +455,7 @@ final class PageFlusher {
     for (long block = hole.fileBlock(); block < hole.end(); block++) {
       if (!pages.isWhole(block)) {
         written.markPadded(block);
-        fill(block, hole, 0, version);
+        fill(hole.part(block, block + 1), 0, version);
       }
     }
     BlockOwnership reserved = new BlockOwnership(blocks.session(), 0);

@@ -167,6 +167,29 @@ class RepeatedBytesTest {
   }
 
   @Test
+  void adjacent_pages_whose_copies_were_evicted_are_checked_in_one_transfer() throws IOException {
+    int length = 2 * VolumeFixture.COPIED_BYTES_MAX;
+    create(length);
+    on.file.served().start(false);
+    readPages(on.file, 0, length);
+    VolumeFile other = on.openElsewhere();
+    other.write(length - 4096, ByteBuffer.wrap(filled(4096, 9)));
+    other.flush();
+    on.write(length - 4096, filled(4096, 8));
+    on.file.flush();
+    on.advance(Duration.ofSeconds(20)); // the file no longer counts as shared
+    List<BlockRun> blocks = on.meta.blocksOf(INODE);
+    on.device.forget();
+
+    writeBack(on.file, 0, filled(8 * 4096, 2));
+    on.file.flush();
+
+    assertThat(on.device.reads()).hasSize(1);
+    assertThat(on.meta.blocksOf(INODE)).isEqualTo(blocks);
+    on.assertHolds(filled(8 * 4096, 2));
+  }
+
+  @Test
   void a_mapped_page_does_not_repeat_an_append_that_has_moved() throws IOException {
     create(10);
     on.file.served().start(false);
