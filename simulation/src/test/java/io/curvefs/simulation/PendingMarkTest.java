@@ -19,6 +19,7 @@ import io.curvefs.proto.JournalMark;
 import io.curvefs.proto.MarkPending;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.StagedBlocks;
+import io.curvefs.slice.FileSpans;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -27,6 +28,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** How the metaservers answer readers of a file with a pending mark. */
 class PendingMarkTest {
@@ -141,6 +144,45 @@ class PendingMarkTest {
           assertThat(test.await(waiters.get(0)).getInodes(0).getLength()).isEqualTo(2);
           assertThat(entries).as("one mark and two commits").hasValue(3);
           test.checkRows();
+        });
+  }
+
+  private static MarkPending.Builder markOfPage(
+      Hosts hosts, SimulatedMount mount, long writer, long sequence, long page) {
+    return MarkPending.newBuilder()
+        .setInode(hosts.file.value())
+        .setOrdered(true)
+        .addWritten(FileSpans.of(page * 4096, (page + 1) * 4096))
+        .setWrite(
+            mount
+                .meta()
+                .pendingWrites()
+                .newMark()
+                .setWriter(writer)
+                .setSequence(sequence)
+                .setLength(3 * 4096));
+  }
+
+  @ParameterizedTest
+  @CsvSource({"0, false", "1, false", "2, true"})
+  void a_page_that_lacks_any_block_of_another_hosts_mark_is_not_marked(int page, boolean isMarked) {
+    ScriptedCluster.run(
+        1,
+        test -> {
+          Hosts hosts = new Hosts(test);
+          SimulatedMount first = hosts.writer;
+          for (int block = 0; block < 2; block++) {
+            MarkPending.Builder mark = markOfPage(hosts, first, WRITER, block + 1, block);
+            hosts.on(first, () -> first.namespace().content().markPending(mark));
+          }
+          SimulatedMount second = hosts.mountWithoutActors("second", WRITER + 1);
+          long version = test.observer.namespace().freshAttributes(hosts.file).dataVersion();
+
+          MarkPending.Builder mark = markOfPage(hosts, second, WRITER + 1, 1, page);
+          mark.getServedBuilder().setVersion(version).addAllSpans(mark.getWrittenList());
+
+          assertThat(hosts.on(second, () -> second.namespace().content().markPending(mark) != null))
+              .isEqualTo(isMarked);
         });
   }
 

@@ -52,7 +52,10 @@ final class PendingWriteOperation {
             .setSession(session)
             .setHost(shortened(given.getHost()))
             .setMountPoint(shortened(given.getMountPoint()))
-            .setAge(PendingAge.newBuilder().setTime(context.serverMillis()));
+            .setAge(
+                PendingAge.newBuilder()
+                    .setTime(context.serverMillis())
+                    .setPriorVersion(inode.getDataVersion()));
     planned.setWrite(write).clearWritten().clearWrittenExactly().clearServed();
     Effect.Builder effect = Effect.newBuilder().setMarkPending(planned);
     return mark.hasServed()

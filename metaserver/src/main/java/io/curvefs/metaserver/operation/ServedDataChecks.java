@@ -53,7 +53,9 @@ final class ServedDataChecks {
     OperationChecks.requireAtMost(PendingWrites.MAX, served.getIgnoredWritersCount(), "writers");
     long since = served.getVersion();
     for (PendingWrite mark : otherMarks(served, file)) {
-      since = Math.min(since, mark.getStepsCount() == 0 ? -1 : mark.getSteps(0).getVersion() - 1);
+      // The first step is no bound, because it moves on with each change of a sole writer.
+      long prior = mark.getAge().getPriorVersion();
+      since = Math.min(since, prior == 0 || mark.getStepsCount() == 0 ? -1 : prior);
     }
     return since >= 0 && context.isUntouched(file, since, served.getSpansList());
   }
