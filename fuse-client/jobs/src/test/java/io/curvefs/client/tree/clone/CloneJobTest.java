@@ -185,10 +185,14 @@ class CloneJobTest {
         .clearId()
         .clearParent()
         .clearCtime()
+        .clearBirthNanos()
         .clearGeneration()
         .clearVersion()
         .clearDataVersion()
         .setExtras(inode.getExtras().toBuilder().clearLinks());
+    if (inode.getType() == FileType.REGULAR) {
+      kept.getInodeBuilder().clearAtime();
+    }
     all.put(path, Base64.getEncoder().encodeToString(kept.build().toByteArray()));
     if (inode.getType() == FileType.DIRECTORY) {
       BatchClient batches = other.namespace.batches();
