@@ -30,6 +30,8 @@ class S3LifecycleTest {
   private static Set<Thread> threads() {
     return Thread.getAllStackTraces().keySet().stream()
         .filter(Thread::isAlive)
+        // The JVM owns the threads that carry virtual ones.
+        .filter(thread -> !thread.getClass().getSimpleName().equals("CarrierThread"))
         .collect(Collectors.toSet());
   }
 

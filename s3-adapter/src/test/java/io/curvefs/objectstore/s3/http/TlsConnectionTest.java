@@ -30,6 +30,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLEngine;
@@ -243,11 +244,13 @@ class TlsConnectionTest {
   void a_session_is_resumed_only_for_the_same_host(String engine, String protocol)
       throws Exception {
     SSLContext context = context("name");
-    TlsTestServer server = serve(socket -> echo(startTls(socket, context, protocol)));
+    AtomicBoolean mayCreate = new AtomicBoolean(true);
+    TlsTestServer server =
+        serve(socket -> echo(startTls(socket, context, protocol, mayCreate.get())));
     assertEchoes(connect(engine, "localhost", server), 1);
     assertThatThrownBy(() -> connect(engine, "127.0.0.1", server)).isInstanceOf(SSLException.class);
 
-    context.init(null, null, null); // without its key, the server cannot do a full handshake
+    mayCreate.set(false);
     assertEchoes(connect(engine, "localhost", server), 1);
   }
 

@@ -52,7 +52,14 @@ final class TlsTestServer implements AutoCloseable {
   }
 
   static SSLSocket startTls(Socket below, SSLContext context, String protocol) throws IOException {
+    return startTls(below, context, protocol, true);
+  }
+
+  /** Unless it may create a session, the server fails every handshake that resumes none. */
+  static SSLSocket startTls(Socket below, SSLContext context, String protocol, boolean mayCreate)
+      throws IOException {
     SSLSocket tls = (SSLSocket) context.getSocketFactory().createSocket(below, null, false);
+    tls.setEnableSessionCreation(mayCreate);
     tls.setEnabledProtocols(new String[] {protocol});
     SSLParameters parameters = tls.getSSLParameters();
     parameters.setUseCipherSuitesOrder(false);
