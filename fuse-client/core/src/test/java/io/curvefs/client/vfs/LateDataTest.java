@@ -8,6 +8,7 @@ import com.google.common.primitives.Bytes;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileWriters;
 import io.curvefs.client.file.object.PeriodicFlush;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.testing.FaultyLink;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.testing.LossySegments;
@@ -23,6 +24,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -266,6 +268,30 @@ class LateDataTest extends WritebackFixture {
         assertThat(length.get()).isZero();
       }
     }
+  }
+
+  @Test
+  void a_program_that_starts_during_a_comparison_of_marked_blocks_keeps_its_writes()
+      throws Exception {
+    long theirs = other.vfs.handles().open(file, OpenMode.WRITE).handle();
+    long ours = mount.vfs.handles().open(file, OpenMode.WRITE).handle();
+    objects.hold(Operation.PUT);
+    mount.vfs.writes().writeFully(ours, 0, ByteBuffer.wrap(LATE));
+    mount.vfs.writes().flush(ours);
+    mount.vfs.writes().writeFully(ours, LATE.length, ByteBuffer.wrap(FIRST));
+    other.vfs.writes().writeFully(theirs, LATE.length + FIRST.length, ByteBuffer.wrap(THEIRS));
+    other.vfs.handles().release(theirs);
+    Attributes changed = mount.namespace.freshAttributes(file);
+    AtomicBoolean hadNoWriter = new AtomicBoolean(true);
+    mount.data.find(file).setWriters(hasLostSession -> hadNoWriter.getAndSet(false));
+
+    var unused = mount.data.find(file).withUncommitted(() -> changed);
+
+    objects.heal();
+    mount.vfs.writes().flush(ours);
+    mount.vfs.handles().release(ours);
+    awaitUploaded();
+    assertEndsAs(LATE, FIRST, THEIRS);
   }
 
   @Test

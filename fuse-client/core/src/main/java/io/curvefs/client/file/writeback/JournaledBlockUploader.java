@@ -284,7 +284,8 @@ final class JournaledBlockUploader
                   + " since"
                   + (isLate ? ", or may be continuing it" : ""));
     }
-    boolean hasLost = isLate && bucket.dropLate(changes.version());
+    // A program may have opened the file and written to it during the scan.
+    boolean hasLost = isLate && state.isLate() && bucket.dropLate(changes.version());
     hasLost |= journaled.yieldTo(changes);
     scheduleCommitIfDue();
     return hasLost;
