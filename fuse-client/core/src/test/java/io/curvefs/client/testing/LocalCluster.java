@@ -1,5 +1,6 @@
 package io.curvefs.client.testing;
 
+import com.google.common.util.concurrent.Uninterruptibles;
 import com.google.protobuf.MessageLite;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.session.MetaClient;
@@ -47,6 +48,7 @@ import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.rpc.testing.FreePorts;
 import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.slice.FormatVersion;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
@@ -127,10 +129,24 @@ public final class LocalCluster implements AutoCloseable {
   public static LocalCluster start(Path directory, int count, int groups, LeasePeriods periods)
       throws IOException {
     LocalCluster cluster = new LocalCluster(directory, freePeers(count), groups, periods);
+    cluster.awaitCurrentFormat();
     if (count > 1) {
       cluster.balance(BalanceRequest.Kind.PAUSE);
     }
     return cluster;
+  }
+
+  /** A new cluster has the previous format version until each server has sent a heartbeat. */
+  private void awaitCurrentFormat() throws IOException {
+    Deadline deadline = Deadline.in(LONG);
+    CoordinateRequest.Builder ask =
+        CoordinateRequest.newBuilder().setGetRouting(GetRouting.getDefaultInstance());
+    while (coordinate(ask).getRouting().getFormatVersion() < FormatVersion.CURRENT) {
+      if (deadline.hasPassed()) {
+        throw new IOException("the new cluster keeps the previous format version");
+      }
+      Uninterruptibles.sleepUninterruptibly(Duration.ofMillis(20));
+    }
   }
 
   /** Lets the cluster move leaders and replicas, and add groups, on its own. */

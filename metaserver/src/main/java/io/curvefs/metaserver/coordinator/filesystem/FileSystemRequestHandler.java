@@ -274,7 +274,7 @@ public final class FileSystemRequestHandler {
           if (tables.cluster().getFormatVersion() <= FormatVersion.PREVIOUS) {
             throw new ErrorCodeException(
                 ErrorCode.WRONG_STATE,
-                "quotas of users and groups need format version 13: upgrade all metaservers, and see 'curvefs cluster format'");
+                "quotas of users and groups need format version 13: upgrade all metaservers, and see 'curvefs cluster format-version'");
           }
           return coordinator.change(
               leaderTerm,
