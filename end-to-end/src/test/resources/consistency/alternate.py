@@ -18,8 +18,8 @@ RANDOM = random.Random(SEED)
 LENGTH_MAX, PAGE = 1 << 20, mmap.PAGESIZE
 MAPPED = LENGTH_MAX + PAGE
 KEEP_SIZE, PUNCH_HOLE, ZERO_RANGE, MS_SYNC = 1, 2, 16, 4
-SCRATCH = os.memfd_create('scratch')
 LIBC = ctypes.CDLL(None, use_errno=True)
+SCRATCH = LIBC.memfd_create(b'scratch', 0)
 ADDRESS, INT, LONG = ctypes.c_void_p, ctypes.c_int, ctypes.c_long
 
 model = bytearray()

@@ -129,7 +129,7 @@ def read_mapped(descriptor):
         mapping = mmap.mmap(descriptor, 0, prot=mmap.PROT_READ)
     except ValueError:  # the file is empty
         return b''
-    with mapping, open(os.memfd_create('copy'), 'wb', buffering=0) as copy:
+    with mapping, open(LIBC.memfd_create(b'copy', 0), 'wb', buffering=0) as copy:
         try:
             if copy.write(mapping) == len(mapping):
                 return read_all(copy.fileno())
@@ -141,7 +141,7 @@ def read_mapped(descriptor):
 
 def read_by_sendfile(descriptor):
     """Makes no other call on the file, which could refresh the kernel's length."""
-    with open(os.memfd_create('copy'), 'wb', buffering=0) as copy:
+    with open(LIBC.memfd_create(b'copy', 0), 'wb', buffering=0) as copy:
         while os.sendfile(copy.fileno(), descriptor, None, 1 << 20):
             pass
         return read_all(copy.fileno())
@@ -180,7 +180,7 @@ def mapped_version(path, version):
     data = content(version)
     with opened(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC) as descriptor:
         os.ftruncate(descriptor, len(data))
-        with mmap.mmap(descriptor, len(data)) as mapping, open(os.memfd_create('source'), 'wb', buffering=0) as source:
+        with mmap.mmap(descriptor, len(data)) as mapping, open(LIBC.memfd_create(b'source', 0), 'wb', buffering=0) as source:
             write_all(source.fileno(), data)
             try:
                 count = os.preadv(source.fileno(), [mapping], 0)
@@ -447,7 +447,7 @@ class OpenFile:
         os.posix_fadvise(self.descriptor, 0, 0, os.POSIX_FADV_RANDOM)
 
     def through_mapping(self, place, data=None):
-        with open(os.memfd_create('copy'), 'wb', buffering=0) as copy, memoryview(self.mapping) as view:
+        with open(LIBC.memfd_create(b'copy', 0), 'wb', buffering=0) as copy, memoryview(self.mapping) as view:
             try:
                 if data:
                     copy.write(data)

@@ -36,7 +36,7 @@ class ChangedDatasetTest {
   /** Readers describe content as runs, such as "o16384 n283616". */
   private static final String READERS =
       """
-      import mmap, os, re
+      import ctypes, mmap, os, re
       def runs(data): return ' '.join(f'{chr(m[0][0])}{len(m[0])}' for m in re.finditer(b'o+|n+|[^on]+', data))
       def listed(path): os.stat(path)
       def opened(path): open(path, 'rb').close()
@@ -45,7 +45,7 @@ class ChangedDatasetTest {
       def pieces(path):
           with open(path, 'rb', 0) as f: return runs(b''.join(iter(lambda: f.read(50000), b'')))
       def mapped(path):  # through write(2), so that a failed page fault gives EFAULT, not SIGBUS
-          with open(path, 'rb') as f, open(os.memfd_create('copy'), 'w+b', 0) as copy:
+          with open(path, 'rb') as f, open(ctypes.CDLL(None).memfd_create(b'copy', 0), 'w+b', 0) as copy:
               rest = memoryview(mmap.mmap(f.fileno(), 0, prot=mmap.PROT_READ))
               while rest: rest = rest[copy.write(rest):]
               copy.seek(0)

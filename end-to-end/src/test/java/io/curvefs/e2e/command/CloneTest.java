@@ -105,11 +105,11 @@ class CloneTest {
         fresh.path("first"),
         """
         python3 - %d <<'END'
-        import os, signal, sys, threading
+        import ctypes, os, signal, sys, threading
         source, worker = os.open('source', os.O_RDONLY), int(sys.argv[1])
         copies = [os.open(name, os.O_WRONLY | os.O_CREAT) for name in 'abc']
         def clone(copy):
-            assert os.copy_file_range(source, copy, 1 << 20, 0, 0) == 1 << 20
+            assert ctypes.CDLL(None).copy_file_range(source, ctypes.byref(ctypes.c_long(0)), copy, None, 1 << 20, 0) == 1 << 20
         threads = [threading.Thread(target=clone, args=(copy,)) for copy in copies[:2]]
         os.kill(worker, signal.SIGSTOP)
         for thread in threads:

@@ -38,7 +38,7 @@ abstract class RealPageCache extends PageCacheContract {
           os.close(descriptor)
 
       def send_all(descriptor):
-          with open(os.memfd_create('sent'), 'rb') as copy:
+          with open(libc.memfd_create(b'sent', 0), 'rb') as copy:
               while os.sendfile(copy.fileno(), descriptor, copy.tell(), 1 << 20): pass
               return runs(os.pread(copy.fileno(), 1 << 20, 0))
 
@@ -51,7 +51,7 @@ abstract class RealPageCache extends PageCacheContract {
           return ctypes.c_void_p(mappings[mapping] + offset)
 
       def load(mapping, offset, length):
-          with open(os.memfd_create('loaded'), 'rb') as copy:
+          with open(libc.memfd_create(b'loaded', 0), 'rb') as copy:
               if libc.write(copy.fileno(), at(mapping, offset), ctypes.c_size_t(length)) < length: return 'SIGBUS'
               return runs(os.pread(copy.fileno(), length, 0))
 
