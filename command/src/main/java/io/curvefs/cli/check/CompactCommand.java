@@ -27,6 +27,7 @@ import io.curvefs.proto.CompactionReport;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.MaterializeTree;
 import io.curvefs.proto.TreeRequest;
+import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -145,7 +146,7 @@ public final class CompactCommand extends PathArgumentCommand {
             new TreeChunkCompactor(
                 job,
                 reads,
-                CompactionStorage.ofCommand(store, sources),
+                CompactionStorage.ofCommand(store, sources, WallClock.SYSTEM),
                 meta == null ? null : AbstractQuotaCommand.namespace(meta),
                 meta,
                 new TreeChunkCompactor.CompactionOptions(true, clones, materialize),

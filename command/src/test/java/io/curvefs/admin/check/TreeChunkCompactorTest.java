@@ -21,6 +21,7 @@ import io.curvefs.proto.Extent;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.lang.reflect.Proxy;
 import java.util.ArrayList;
@@ -74,7 +75,7 @@ class TreeChunkCompactorTest extends InspectionFixture {
           new TreeChunkCompactor(
               job,
               reads,
-              CompactionStorage.ofCommand(interrupted, sources),
+              CompactionStorage.ofCommand(interrupted, sources, WallClock.SYSTEM),
               new NamespaceClient(meta, MetaOptions.DEFAULTS),
               meta,
               new TreeChunkCompactor.CompactionOptions(true, false, false),

@@ -384,7 +384,12 @@ class ArchitectureTest {
   static final ArchRule parallelTasksAndLocalWalksDoNotDependOnCommands =
       mayDependOnlyOn(
           new String[] {"io.curvefs.cli.parallel..", "io.curvefs.cli.local.."},
-          join(SHARED, OBJECT_STORE, "io.curvefs.cli.parallel..", "io.curvefs.cli.local.."));
+          join(
+              SHARED,
+              OBJECT_STORE,
+              "io.curvefs.client.text..",
+              "io.curvefs.cli.parallel..",
+              "io.curvefs.cli.local.."));
 
   /** The threads of a benchmark start simultaneously, so it has a runner of its own. */
   @ArchTest
@@ -629,6 +634,7 @@ class ArchitectureTest {
           "io.curvefs.cache.disk..",
           "io.curvefs.cli.clone..",
           "io.curvefs.cli.copy..",
+          "io.curvefs.cli.local..",
           "io.curvefs.cli.terminal..",
           "io.curvefs.client.fuse.jnr..",
           "io.curvefs.runtime.time..",

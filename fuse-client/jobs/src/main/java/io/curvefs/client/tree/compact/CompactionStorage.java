@@ -28,8 +28,9 @@ public record CompactionStorage(
    * For a process that writes no other slices. Its counter starts at the current time, as those of
    * mounts do, because a session ID may be reused.
    */
-  public static CompactionStorage ofCommand(ObjectStore store, SourceBuckets sources) {
-    AtomicLong counter = new AtomicLong(WallClock.SYSTEM.micros());
+  public static CompactionStorage ofCommand(
+      ObjectStore store, SourceBuckets sources, WallClock clock) {
+    AtomicLong counter = new AtomicLong(clock.micros());
     return new CompactionStorage(
         store,
         sources::read,

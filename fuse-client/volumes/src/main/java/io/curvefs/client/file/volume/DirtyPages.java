@@ -43,7 +43,7 @@ final class DirtyPages {
     long repeatedVersion = Long.MAX_VALUE;
 
     /** See {@link RepeatedBytes#lost}. The first write's base applies. */
-    final Map<Integer, LostBase> lost = new HashMap<>(0);
+    final Map<Integer, UncopiedBlock> lost = new HashMap<>(0);
 
     DirtyPage(@Nullable BufferPage page) {
       this.page = page;
@@ -389,7 +389,7 @@ final class DirtyPages {
   }
 
   /** Returns null unless a mapping has written to a block without its base. */
-  @Nullable LostBase lostBase(long block) {
+  @Nullable UncopiedBlock lostBase(long block) {
     DirtyPage page = pages.get(block / PAGE_BLOCKS);
     return page == null ? null : page.lost.get((int) (block % PAGE_BLOCKS));
   }

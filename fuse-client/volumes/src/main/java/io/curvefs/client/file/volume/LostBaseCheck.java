@@ -16,8 +16,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps the blocks of one file that have a {@link LostBase} from undoing another mount's bytes.
- * They are read like those with {@link RepeatedBytes}, and checked in place of a merge.
+ * Keeps the blocks of one file that have a {@link UncopiedBlock} from undoing another mount's
+ * bytes. They are read like those with {@link RepeatedBytes}, and checked in place of a merge.
  * Thread-safe.
  */
 final class LostBaseCheck {
@@ -45,7 +45,7 @@ final class LostBaseCheck {
    */
   void require(DirtyPages pages, long block, ByteBuffer current, long version)
       throws ErrorCodeException {
-    LostBase base = pages.lostBase(block);
+    UncopiedBlock base = pages.lostBase(block);
     if (base == null
         || served.isUnchanged(base.version(), version)
         || base.checksum() == PageChecksums.of(current)) {

@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
  * @param version the served data includes all changes of other mounts up to this data version
  * @param lost the mapped blocks of which those bytes are not known, by their index in the page
  */
-record RepeatedBytes(BitSet inPage, long version, Map<Integer, LostBase> lost) {
+record RepeatedBytes(BitSet inPage, long version, Map<Integer, UncopiedBlock> lost) {
   RepeatedBytes(BitSet inPage, long version) {
     this(inPage, version, Map.of());
   }

@@ -248,7 +248,7 @@ final class ServedBytes implements ServedData {
     ByteBuffer written = data.slice().order(ByteOrder.LITTLE_ENDIAN);
     ByteBuffer copy = ByteBuffer.allocate(Math.min(BLOCK, data.remaining()));
     long version = Long.MAX_VALUE;
-    Map<Integer, LostBase> lost = new HashMap<>(0);
+    Map<Integer, UncopiedBlock> lost = new HashMap<>(0);
     for (BasedPart part : parts) {
       for (long at = part.begin(); at < part.end(); ) {
         int count = (int) Math.min(part.end() - at, BLOCK - at % BLOCK);
@@ -266,7 +266,8 @@ final class ServedBytes implements ServedData {
           ranges.onBaseMissing(at, at + count);
           long since = Math.max(part.version(), ranges.pagesVersion());
           if (kind == WriteKind.MAPPED && since > 0) {
-            lost.put((int) (at - page) / BLOCK, new LostBase(checksums.get(at, at + 1)[0], since));
+            lost.put(
+                (int) (at - page) / BLOCK, new UncopiedBlock(checksums.get(at, at + 1)[0], since));
             version = Math.min(version, since);
           }
         }

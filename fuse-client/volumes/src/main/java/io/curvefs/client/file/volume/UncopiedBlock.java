@@ -8,4 +8,4 @@ import io.curvefs.client.file.PageChecksums;
  * @param checksum that of the served data, or {@link PageChecksums#UNKNOWN}
  * @param version the served data includes all changes of other mounts up to this data version
  */
-record LostBase(int checksum, long version) {}
+record UncopiedBlock(int checksum, long version) {}
