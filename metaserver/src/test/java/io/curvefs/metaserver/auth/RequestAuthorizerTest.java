@@ -444,6 +444,7 @@ class RequestAuthorizerTest {
             "READ drain_inline_blocks",
             "READ await_uploads",
             "READ list_pending",
+            "READ record_reads", // access times, which read-only mounts update too
             "MUTATE set_lock",
             "MUTATE reclaim_locks",
             "KEEP_OPEN",

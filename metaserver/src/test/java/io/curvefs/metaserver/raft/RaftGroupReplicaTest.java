@@ -108,8 +108,14 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
     List<HostPort> members = start(3);
     Server leader = leader();
     await(leader.propose(1));
-    List<Server> crashed =
-        List.of(leader, servers.stream().filter(other -> other != leader).findAny().orElseThrow());
+    // A follower may have been a candidate, and becomes one if the leader stops first.
+    Server voter = servers.stream().filter(other -> other != leader).findAny().orElseThrow();
+    for (Server other : servers) {
+      if (other != leader && voteOf(other).equals(voteOf(leader))) {
+        voter = other;
+      }
+    }
+    List<Server> crashed = List.of(voter, leader);
     for (Server server : crashed) {
       awaitSum(server, 1);
       Path copy = Files.createDirectory(directory.resolve(directoryName("short", server.address)));
@@ -133,6 +139,11 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
       assertThat(String.valueOf(refusal.getMessage()).contains("crash of a leader"))
           .isEqualTo(server == leader);
     }
+  }
+
+  private PeerId voteOf(Server server) throws IOException {
+    return new VoteFile(directory.resolve(directoryName("server", server.address)), true)
+        .getVotedFor();
   }
 
   @Test

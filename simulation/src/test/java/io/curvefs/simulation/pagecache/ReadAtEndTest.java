@@ -189,14 +189,17 @@ class ReadAtEndTest {
           hosts.settle();
           Descriptor one = first.open(hosts.file, Flags.O_RDWR);
           Descriptor other = second.open(hosts.file, Flags.O_RDWR);
+          hosts.settle(); // a mount's first report of its open files causes a notice too
+          int firstHad = first.notices();
+          int secondHad = second.notices();
 
           for (int i = 0; i < 5; i++) {
             other.pwrite((10 + i) * PAGE, filled(2, PAGE));
             one.pwrite(i * PAGE, filled(1, PAGE));
           }
 
-          assertThat(first.notices()).isOne();
-          assertThat(second.notices()).isLessThanOrEqualTo(1);
+          assertThat(first.notices() - firstHad).isOne();
+          assertThat(second.notices() - secondHad).isLessThanOrEqualTo(1);
           assertThat(first.mount().requests("COMMIT") + second.mount().requests("COMMIT")).isZero();
         });
   }
