@@ -149,7 +149,7 @@ public final class KernelNotifier implements Kernel {
 
   @Override
   public void resetLength(InodeId inode, Runnable then) {
-    pageSync.resetLength(inode).whenCompleteAsync((ended, failure) -> then.run());
+    pageSync.resetLength(inode, then);
   }
 
   @Override

@@ -1,5 +1,6 @@
 package io.curvefs.client.fuse.jnr;
 
+import com.google.common.util.concurrent.Uninterruptibles;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.text.FileNameCodec;
@@ -12,9 +13,11 @@ import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.function.IntConsumer;
 import org.jspecify.annotations.Nullable;
 
@@ -43,6 +46,8 @@ final class MappedPageSync {
   private final ExecutorService threads =
       Executors.newCachedThreadPool(
           work -> AbandonableCallRunner.daemon("fuse-notify", () -> runIsolated(work)));
+  private final ExecutorService waiters =
+      Executors.newCachedThreadPool(work -> AbandonableCallRunner.daemon("length-reset", work));
 
   MappedPageSync(Path mountPoint) {
     this.mountPoint = mountPoint.toAbsolutePath();
@@ -70,7 +75,11 @@ final class MappedPageSync {
   boolean sync(InodeId inode) {
     CompletableFuture<Boolean> opened = new CompletableFuture<>();
     CompletableFuture<?> ended = withFile(inode, 0, opened, MappedPageSync::fsync);
-    if (!opened.copy().completeOnTimeout(false, OPEN_SECONDS_MAX, TimeUnit.SECONDS).join()) {
+    try {
+      if (!Uninterruptibles.getUninterruptibly(opened, OPEN_SECONDS_MAX, TimeUnit.SECONDS)) {
+        return false;
+      }
+    } catch (ExecutionException | TimeoutException e) {
       return false;
     }
     ended.join();
@@ -86,11 +95,22 @@ final class MappedPageSync {
   /**
    * Sends a truncation that the mount answers with the actual length. The kernel excludes writes
    * meanwhile. Its own length is invalid, so that it can never be executed as it is.
+   *
+   * @param then runs afterwards, on a thread that has the process's descriptors
    */
-  CompletableFuture<?> resetLength(InodeId inode) {
+  void resetLength(InodeId inode, Runnable then) {
     IntConsumer truncate =
         descriptor -> LibC.INSTANCE.ftruncate(descriptor, ChunkLayout.FILE_BYTES_MAX + 1);
-    return withFile(inode, LibC.O_WRONLY, new CompletableFuture<>(), truncate);
+    CompletableFuture<?> ended =
+        withFile(inode, LibC.O_WRONLY, new CompletableFuture<>(), truncate);
+    waiters.execute(
+        () -> {
+          try {
+            ended.join();
+          } finally {
+            then.run();
+          }
+        });
   }
 
   private CompletableFuture<?> withFile(
