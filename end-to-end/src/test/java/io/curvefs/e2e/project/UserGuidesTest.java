@@ -23,7 +23,7 @@ class UserGuidesTest {
       "{ curvefs fs list 2>&1 || true; } | grep 'authentication required: no token found'";
 
   private static final String JOBS_CHANGE_THE_SOURCE =
-      "(cd /nfs/team; rm datasets/v1/dropped; mv datasets/v1 datasets/v2; ln -sfn v2 datasets/latest; echo weights > runs/step-2; echo more >> runs/step-1)";
+      "(cd /nfs/team; rm datasets/v1/dropped; mv datasets/v1 datasets/v2; ln -sfn v2 datasets/latest; echo weights > runs/step-2; echo more >> runs/step-1; setfacl -dm u:alice:rwx .)";
 
   private static final String OMITS_ENTRIES_OF_JUICEFS =
       """
@@ -58,6 +58,7 @@ class UserGuidesTest {
             .before("on the first host", "sudo rm -r /mnt/train/team/{datasets,runs}")
             .before("--trust-times", JOBS_CHANGE_THE_SOURCE)
             .then("sudo diff -r -x '.nfs*' /nfs/team /nfs/returned")
+            .then("test \"$(getfacl -Rsp /nfs/returned/datasets 2>&1)\" = ''")
             .then("sudo diff -r /nfs/returned /nfs/returned-moved")
             .then(
                 "cd /nfs/returned; test runs/step-1 -ef datasets/model -a -O runs/step-2 -a ! -e runs/.nfs0001")
