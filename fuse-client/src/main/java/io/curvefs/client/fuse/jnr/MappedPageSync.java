@@ -76,7 +76,8 @@ final class MappedPageSync {
     CompletableFuture<Boolean> opened = new CompletableFuture<>();
     CompletableFuture<?> ended = withFile(inode, 0, opened, MappedPageSync::fsync);
     try {
-      if (!Uninterruptibles.getUninterruptibly(opened, OPEN_SECONDS_MAX, TimeUnit.SECONDS)) {
+      if (!Boolean.TRUE.equals(
+          Uninterruptibles.getUninterruptibly(opened, OPEN_SECONDS_MAX, TimeUnit.SECONDS))) {
         return false;
       }
     } catch (ExecutionException | TimeoutException e) {
