@@ -12,6 +12,7 @@ import io.curvefs.objectstore.testing.HttpFaultProxy.Fault;
 import io.curvefs.runtime.io.LocalHostName;
 import io.curvefs.space.device.testing.NbdServer;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -129,6 +130,32 @@ class MountTroublesTest {
     assertThat(status.get("notes").toString())
         .contains(place(other) + " (")
         .doesNotContain(place(mount));
+  }
+
+  @Test
+  void an_expired_token_is_a_problem_until_it_is_revoked() throws IOException {
+    createBehindProxy("train");
+    Path file = cluster.directory().resolve("token");
+    cluster
+        .run(
+            List.of(
+                "cluster",
+                "token",
+                "create",
+                "--fs=train",
+                "--share-keys",
+                "--expires=25s",
+                "--output=" + file))
+        .ok();
+    Mount mount = cluster.mount("train", "token_file=" + file);
+    resources.add(() -> end(mount));
+
+    awaitProblem(mount, "the token has expired", "put a new one");
+    String token = Shell.bash(cluster.directory(), "grep -o 'curvefs1_[-_A-Za-z0-9]*' token");
+    cluster.run(List.of("cluster", "token", "revoke", token.strip())).ok();
+
+    assertThat(awaitStatus(one -> one.get("healthy").asBoolean()).get("notes").toString())
+        .contains(place(mount));
   }
 
   @Test

@@ -8,6 +8,7 @@ import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.Client;
 import io.curvefs.proto.MountTrouble;
 import io.curvefs.proto.VanishedMount;
+import io.curvefs.runtime.auth.AccessToken;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -28,7 +29,7 @@ final class MountFindings {
   private MountFindings() {}
 
   /** Returns a line for each cause of current trouble, and one for data that may be lost. */
-  static List<String> problems(MountSet mounts) {
+  static List<String> problems(MountSet mounts, List<VanishedMount> vanished) {
     List<Report> reports = new ArrayList<>();
     for (Client mount : mounts.mounts()) {
       MountSet.currentTroubles(mount).forEach(trouble -> reports.add(new Report(mount, trouble)));
@@ -39,6 +40,15 @@ final class MountFindings {
       lines.add(
           "the heartbeats of %s have stopped, with %s of write-back data not uploaded: check the host and its network"
               .formatted(places(silent), ByteSize.text(silent.pendingBytes())));
+    }
+    List<VanishedMount> lockedOut =
+        vanished.stream().filter(mount -> mount.getExpiredToken() != 0).toList();
+    if (!lockedOut.isEmpty()) {
+      lines.add(
+          "calls fail on %s, because the token has expired: put a new one in the token file, or run 'curvefs cluster token revoke %s' if its mounts are no longer needed"
+              .formatted(
+                  someOf(lockedOut.stream().map(MountFindings::describe).toList()),
+                  AccessToken.idText(lockedOut.get(0).getExpiredToken())));
     }
     return lines;
   }

@@ -44,7 +44,7 @@ public final class StatusFindings {
     ClusterHealthReport health = new ClusterHealthReport(overview.cluster(), overview.time());
     problems = new ArrayList<>(health.problems());
     notes = new ArrayList<>(health.notes());
-    problems.addAll(MountFindings.problems(overview.knownMounts()));
+    problems.addAll(MountFindings.problems(overview.knownMounts(), overview.vanishedMounts()));
     notes.addAll(MountFindings.notes(overview.knownMounts(), overview.vanishedMounts()));
     overview
         .cluster()

@@ -11,10 +11,12 @@ import io.curvefs.metaserver.state.ReplyCache;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.proto.CloseSession;
 import io.curvefs.proto.CoordinatorChange;
+import io.curvefs.proto.Grant;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.PurgeSession;
 import io.curvefs.proto.Session;
+import io.curvefs.runtime.auth.GrantChecks;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
@@ -130,8 +132,13 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
                     CoordinatorChange.newBuilder()
                         .setCloseSession(CloseSession.newBuilder().setId(session.value())))
             .toList());
+    vanished.add(sessions, coordinator.tables().sessions(), one -> expiredToken(reign, one));
     expired.forEach(reign.leases()::end);
-    vanished.add(sessions, coordinator.tables().sessions());
+  }
+
+  private long expiredToken(LeaderTerm reign, Session session) {
+    Grant grant = reign.leases().describe(new SessionId(session.getId())).getCaller().getGrant();
+    return GrantChecks.hasExpired(grant, coordinator.now().getSeconds()) ? grant.getId() : 0;
   }
 
   /**

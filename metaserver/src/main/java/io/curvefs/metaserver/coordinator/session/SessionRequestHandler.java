@@ -24,6 +24,7 @@ import io.curvefs.proto.OpenSession;
 import io.curvefs.proto.OpenSessionRequest;
 import io.curvefs.proto.RankJobsRequest;
 import io.curvefs.proto.Session;
+import io.curvefs.proto.VanishedMount;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import java.util.ArrayList;
 import java.util.List;
@@ -201,7 +202,14 @@ public record SessionRequestHandler(
     for (Client client : describeClients(leaderTerm, tables, fileSystems)) {
       reply.addClients(client.toBuilder().clearJobLoads().clearJournal());
     }
-    return reply.addAllVanishedMounts(expiry.vanished().of(fileSystems, tables.sessions())).build();
+    List<Long> revoked = TokenService.revoked(tables);
+    for (VanishedMount mount : expiry.vanished().of(fileSystems, tables.sessions())) {
+      reply.addVanishedMounts(
+          revoked.contains(mount.getExpiredToken())
+              ? mount.toBuilder().clearExpiredToken().build()
+              : mount);
+    }
+    return reply.build();
   }
 
   public static CoordinateReply rankJobs(

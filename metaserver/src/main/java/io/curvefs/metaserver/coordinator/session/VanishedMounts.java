@@ -11,6 +11,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.LongSupplier;
+import java.util.function.ToLongFunction;
 import java.util.stream.Collectors;
 
 /**
@@ -27,22 +28,31 @@ final class VanishedMounts {
     }
   }
 
+  private record Expiry(long nanos, long expiredToken) {}
+
   private final LongSupplier nanoTime;
 
   /** The oldest first. */
   @GuardedBy("this")
-  private final Map<MountPlace, Long> expiredAt = new LinkedHashMap<>();
+  private final Map<MountPlace, Expiry> expiredAt = new LinkedHashMap<>();
 
   VanishedMounts(LongSupplier nanoTime) {
     this.nanoTime = nanoTime;
   }
 
-  /** Records expired sessions, except those of commands and those whose place has a live one. */
-  synchronized void add(List<Session> expired, List<Session> live) {
+  /**
+   * Records expired sessions, except those of commands and those whose place has a live one.
+   *
+   * @param expiredToken the id of a session's token if that has expired too, and else 0
+   */
+  synchronized void add(
+      List<Session> expired, List<Session> live, ToLongFunction<Session> expiredToken) {
     for (Session session : expired) {
       if (session.getMountPoint().startsWith("/")) {
         remove(session);
-        expiredAt.put(MountPlace.of(session), nanoTime.getAsLong());
+        expiredAt.put(
+            MountPlace.of(session),
+            new Expiry(nanoTime.getAsLong(), expiredToken.applyAsLong(session)));
       }
     }
     live.forEach(this::remove);
@@ -64,7 +74,7 @@ final class VanishedMounts {
   synchronized List<VanishedMount> of(List<FileSystem> fileSystems, List<Session> live) {
     live.forEach(this::remove);
     long now = nanoTime.getAsLong();
-    expiredAt.values().removeIf(at -> now - at >= KEPT.toNanos());
+    expiredAt.values().removeIf(at -> now - at.nanos >= KEPT.toNanos());
     Map<Integer, String> names =
         fileSystems.stream().collect(Collectors.toMap(FileSystem::getId, FileSystem::getName));
     List<VanishedMount> mounts = new ArrayList<>();
@@ -77,7 +87,8 @@ final class VanishedMounts {
                     .setFileSystem(name)
                     .setHost(place.host)
                     .setMountPoint(place.mountPoint)
-                    .setAgeSeconds(Duration.ofNanos(now - at).toSeconds())
+                    .setAgeSeconds(Duration.ofNanos(now - at.nanos).toSeconds())
+                    .setExpiredToken(at.expiredToken)
                     .build());
           }
         });

@@ -33,7 +33,8 @@ class VanishedMountsTest {
   void a_mount_is_listed_for_a_day_and_only_with_its_file_system() {
     vanished.add(
         List.of(session(1, "a", "/mnt"), session(2, "b", "/mnt"), session(1, "c", "gc")),
-        List.of());
+        List.of(),
+        any -> 0);
 
     nanos = Duration.ofDays(1).toNanos() - 1;
     assertThat(hosts()).containsExactly("a");
@@ -45,7 +46,7 @@ class VanishedMountsTest {
   void a_mount_that_is_back_is_not_listed() {
     List<Session> all =
         List.of(session(1, "a", "/mnt"), session(1, "b", "/mnt"), session(1, "c", "/mnt"));
-    vanished.add(all, List.of(all.get(0), session(1, "c", "/other")));
+    vanished.add(all, List.of(all.get(0), session(1, "c", "/other")), any -> 0);
 
     assertThat(hosts(all.get(1))).containsExactly("c");
   }
@@ -56,7 +57,8 @@ class VanishedMountsTest {
         IntStream.rangeClosed(0, VanishedMounts.MOUNTS_MAX)
             .mapToObj(i -> session(1, "h" + i, "/mnt"))
             .toList(),
-        List.of());
+        List.of(),
+        any -> 0);
 
     assertThat(hosts()).hasSize(VanishedMounts.MOUNTS_MAX).endsWith("h1");
   }
