@@ -1,6 +1,5 @@
 package io.curvefs.client.fuse.jnr;
 
-import com.google.common.util.concurrent.Uninterruptibles;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.text.FileNameCodec;
@@ -76,10 +75,12 @@ final class MappedPageSync {
     CompletableFuture<Boolean> opened = new CompletableFuture<>();
     CompletableFuture<?> ended = withFile(inode, 0, opened, MappedPageSync::fsync);
     try {
-      if (!Boolean.TRUE.equals(
-          Uninterruptibles.getUninterruptibly(opened, OPEN_SECONDS_MAX, TimeUnit.SECONDS))) {
+      if (!opened.get(OPEN_SECONDS_MAX, TimeUnit.SECONDS)) {
         return false;
       }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      return false;
     } catch (ExecutionException | TimeoutException e) {
       return false;
     }
