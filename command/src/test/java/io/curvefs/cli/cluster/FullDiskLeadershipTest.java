@@ -123,6 +123,7 @@ class FullDiskLeadershipTest {
     assertThat(refused.exit()).isEqualTo(1);
     assertThat(refused.err()).contains("the disk of server 1 is full");
 
+    setFull(1, 2); // or the third server could notice first, and hand a group to the second
     setFull(1, 2, 3);
     double terms = terms();
     int reads = diskReads.get(); // each server reads twice a second
