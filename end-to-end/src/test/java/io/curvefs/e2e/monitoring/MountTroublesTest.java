@@ -9,6 +9,8 @@ import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.objectstore.testing.HttpFaultProxy;
 import io.curvefs.objectstore.testing.HttpFaultProxy.Fault;
+import io.curvefs.objectstore.testing.MemoryS3Server;
+import io.curvefs.objectstore.testing.S3ErrorResponse;
 import io.curvefs.runtime.io.LocalHostName;
 import io.curvefs.space.device.testing.NbdServer;
 import java.io.IOException;
@@ -210,6 +212,46 @@ class MountTroublesTest {
     Await.until("a long wait", TIMEOUT, () -> locked.log().contains("requests are still waiting"));
     cluster.startMetaserver(1);
     awaitProblem(locked, "calls stalled", "metaserver " + cluster.address(1), "firewall");
+  }
+
+  @Test
+  @Tag("long")
+  void a_refusing_import_source_and_a_hung_journal_disk_are_problems() throws IOException {
+    MemoryS3Server source = MemoryS3Server.start();
+    resources.add(source);
+    source.bucket("datasets").put("set/data", "content");
+    createBehindProxy("train");
+    cluster
+        .run(
+            List.of(
+                "source",
+                "set",
+                "train",
+                "s3://datasets/",
+                "--endpoint=" + source.endpoint(),
+                "--access-key=a",
+                "--secret-key=s"))
+        .ok();
+    Path disk = cluster.directory().resolve("disk");
+    Shell.bash(
+        cluster.directory(),
+        "truncate -s 1G image; mkfs.ext4 -q image; mkdir disk; mount -o loop image disk");
+    resources.add(() -> Shell.tryBash(cluster.directory(), "fsfreeze -u disk; umount -l disk"));
+    Mount reader = cluster.mount("train");
+    Mount writer = cluster.mount("train", "writeback", "writeback_dir=" + disk + "/journal");
+    Stream.of(reader, writer).forEach(mount -> resources.add(() -> end(mount)));
+    cluster.run(List.of("import", "s3://datasets/set/", reader.path("set").toString())).ok();
+
+    source.beforeRequest(
+        request -> {
+          throw new S3ErrorResponse(403, "AccessDenied");
+        });
+    assertThat(Shell.tryBash(reader.path("set"), READ).exit()).isNotZero();
+    Shell.bash(cluster.directory(), "fsfreeze -f disk");
+    launch(writer, "exec " + WRITE);
+
+    awaitProblem(reader, "calls failed", "datasets", "AccessDenied");
+    awaitProblem(writer, "calls stalled", "a local disk");
   }
 
   private HttpFaultProxy createBehindProxy(String name) throws IOException {
