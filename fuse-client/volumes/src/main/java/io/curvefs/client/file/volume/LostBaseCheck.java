@@ -16,7 +16,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps the blocks of one file that have a {@link UncopiedBlock} from undoing another mount's
+ * Keeps the blocks of one file that have an {@link UncopiedBlock} from undoing another mount's
  * bytes. They are read like those with {@link RepeatedBytes}, and checked in place of a merge.
  * Thread-safe.
  */
