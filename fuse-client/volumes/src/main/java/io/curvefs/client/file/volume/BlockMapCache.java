@@ -11,6 +11,7 @@ import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
@@ -19,6 +20,9 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutionException;
 import java.util.function.LongPredicate;
 import java.util.function.LongSupplier;
 
@@ -42,7 +46,11 @@ final class BlockMapCache {
   private final VolumeMetadataClient meta;
   private final InodeId inode;
   private final BlockMapTtl freshness;
+  private final Scheduler scheduler;
   private final LongSupplier nanoTime;
+
+  /** The requests in flight, by their first chunk. */
+  private final Map<Integer, CompletableFuture<Boolean>> fetches = new ConcurrentHashMap<>();
 
   /** Negative if nothing is cached. */
   @GuardedBy("this")
@@ -81,8 +89,17 @@ final class BlockMapCache {
   @GuardedBy("this")
   private long invalidatedAt;
 
+  /** The version for which the cache was invalidated, until it is filled again; otherwise -1. */
+  @GuardedBy("this")
+  private long awaitedVersion = -1;
+
   BlockMapCache(
-      VolumeMetadataClient meta, InodeId inode, BlockMapTtl freshness, LongSupplier nanoTime) {
+      VolumeMetadataClient meta,
+      InodeId inode,
+      BlockMapTtl freshness,
+      Scheduler scheduler,
+      LongSupplier nanoTime) {
+    this.scheduler = scheduler;
     this.meta = meta;
     this.inode = inode;
     this.freshness = freshness;
@@ -213,6 +230,10 @@ final class BlockMapCache {
 
   /** Returns the cached blocks near a block that is being overwritten, for its write intent. */
   synchronized List<BlockRange> blocksNear(long block) {
+    return blocksNear(runs, block);
+  }
+
+  static List<BlockRange> blocksNear(BlockRunMap runs, long block) {
     return BlockRun.ranges(runs.around(block, CHUNKS_PER_REQUEST * CHUNK_BLOCKS, NEAR_RUNS_MAX));
   }
 
@@ -241,6 +262,7 @@ final class BlockMapCache {
       invalidate();
       dataVersion = -1;
       ownVersion = -1;
+      awaitedVersion = -1;
     }
     for (int chunk = chunkOf(from); chunk <= chunkOf(to - 1); chunk++) {
       Long at = requestedAt.get(chunk);
@@ -251,7 +273,42 @@ final class BlockMapCache {
     return -1;
   }
 
+  /**
+   * Sends a request, or waits for the one that is in flight. The kernel writes back a mapping with
+   * hundreds of threads, which all miss after another mount's commit.
+   */
   private void fetch(int first, int count) throws ErrorCodeException {
+    CompletableFuture<Boolean> own = new CompletableFuture<>();
+    CompletableFuture<Boolean> running = fetches.putIfAbsent(first, own);
+    if (running != null) {
+      await(running);
+      return;
+    }
+    try {
+      request(first, count);
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.EINTR) { // only this caller was killed
+        own.completeExceptionally(e);
+      }
+      throw e;
+    } finally {
+      fetches.remove(first);
+      own.complete(true);
+    }
+  }
+
+  private void await(CompletableFuture<Boolean> fetch) throws ErrorCodeException {
+    try {
+      scheduler.await(fetch);
+    } catch (ExecutionException e) {
+      throw (ErrorCodeException) Objects.requireNonNull(e.getCause());
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new ErrorCodeException(ErrorCode.EINTR);
+    }
+  }
+
+  private void request(int first, int count) throws ErrorCodeException {
     long before;
     synchronized (this) {
       before = invalidations;
@@ -272,9 +329,12 @@ final class BlockMapCache {
 
   /**
    * Invalidates the cache if it is older than the given version, whichever mount changed the file.
+   * A request that was sent after the first call for a version includes it, so further calls leave
+   * that request valid.
    */
   synchronized void invalidateIfOlderThan(long version) {
-    if (version > dataVersion) {
+    if (version > dataVersion && version != awaitedVersion) {
+      awaitedVersion = version;
       invalidate();
     }
   }
@@ -310,6 +370,7 @@ final class BlockMapCache {
       invalidate();
       dataVersion = version.dataVersion;
     }
+    awaitedVersion = -1;
     length = version.length;
     ownVersion = ownVersion < 0 ? dataVersion : ownVersion;
     runs.remove((long) first * CHUNK_BLOCKS, (long) endChunk * CHUNK_BLOCKS);

@@ -13,10 +13,8 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Collection;
-import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
-import java.util.Map;
 import java.util.NavigableSet;
 import java.util.Set;
 import java.util.TreeSet;
@@ -43,8 +41,8 @@ final class BlockMerger {
   private final DirtyPages pages;
   private final ReservedBlockPool pool;
 
-  /** The blocks that were taken for merges, by file block. */
-  private final Map<Long, BlockRun> copies = new HashMap<>();
+  /** The blocks that were taken for merges. */
+  private final BlockRunMap copies = new BlockRunMap();
 
   /** The file blocks that an earlier attempt has merged. */
   private final Set<Long> merged = new HashSet<>();
@@ -54,6 +52,9 @@ final class BlockMerger {
 
   private long mergedOn;
   private boolean isVolumeFull;
+
+  /** The number of blocks that the current attempt has yet to merge. */
+  private int remaining;
 
   /**
    * @param pages all data that the commit covers
@@ -88,12 +89,13 @@ final class BlockMerger {
     for (long block : blocks) {
       if (!upToDate.contains(block)) {
         left.add(block);
-      } else if (copies.containsKey(block)) {
-        added.add(copies.get(block));
+      } else if (copies.covers(block)) {
+        added.add(copies.at(block));
       }
     }
     boolean areFew = left.size() <= REREAD_BLOCKS_MAX;
     while (!left.isEmpty()) {
+      remaining = left.size();
       long from = left.first();
       long to = from;
       while (to - from < TRANSFER_BLOCKS_MAX && left.remove(to)) {
@@ -148,7 +150,7 @@ final class BlockMerger {
         if (written.overwritten.contains(current) && content.equals(slice(before, run, current))) {
           continue;
         }
-        target = copies.containsKey(block) ? copies.get(block) : tryTakeCopy(current);
+        target = copies.covers(block) ? copies.at(block) : tryTakeCopy(current);
         if (target == null) {
           WriteIntents.Permit permit = tryClaim(current, base, kindOnFullVolume(current, base));
           if (permit != null) {
@@ -175,16 +177,21 @@ final class BlockMerger {
       try (WriteIntents.Permit permit =
           store
               .intents()
-              .permit(
-                  store.meta().groupOf(inode),
-                  target.range(),
-                  () -> pool.unusedAfter(target.range()))) {
+              .permit(store.meta().groupOf(inode), target.range(), () -> writtenNext(target))) {
         written.requireReservationValid();
         write(permit, target, slice(after, run, target));
       }
     }
     upToDate.addAll(done);
     return true;
+  }
+
+  /** Returns the reserved blocks that share a write intent with this one. */
+  private List<BlockRange> writtenNext(BlockRun target) {
+    List<BlockRange> ranges = new ArrayList<>(pool.unusedAfter(target.range()));
+    ranges.addAll(BlockMapCache.blocksNear(copies, target.fileBlock()));
+    ranges.addAll(BlockMapCache.blocksNear(written.pending, target.fileBlock()));
+    return ranges;
   }
 
   /** Returns a part of the data of a run. */
@@ -205,7 +212,7 @@ final class BlockMerger {
 
   /** Returns null if the volumes are full. */
   private @Nullable BlockRun tryTakeCopy(BlockRun of) throws ErrorCodeException {
-    ReservedRanges one = isVolumeFull ? null : pool.tryTakeOne(inode, addressBefore(of));
+    ReservedRanges one = isVolumeFull ? null : pool.tryTakeOne(inode, remaining, addressBefore(of));
     isVolumeFull = one == null;
     return one == null ? null : addCopy(of, one);
   }
@@ -240,7 +247,8 @@ final class BlockMerger {
 
   /** Returns the address that the copy of a block should follow. */
   private long addressBefore(BlockRun block) {
-    return copies.getOrDefault(block.fileBlock() - 1, block).address();
+    long before = block.fileBlock() - 1;
+    return (before >= 0 && copies.covers(before) ? copies.at(before) : block).address();
   }
 
   private BlockRun addCopy(BlockRun of, ReservedRanges one) throws ErrorCodeException {
@@ -249,7 +257,7 @@ final class BlockMerger {
       throw VolumeMetadataClient.sessionLost();
     }
     BlockRun copy = new BlockRun(of.fileBlock(), 1, one.ranges().get(0).address());
-    copies.put(of.fileBlock(), copy);
+    copies.put(copy);
     return copy;
   }
 
@@ -298,7 +306,8 @@ final class BlockMerger {
 
   /** Returns the blocks that were taken for earlier attempts, and that the commit did not use. */
   List<BlockRange> unused(List<BlockRun> added) {
-    Set<BlockRun> used = new HashSet<>(added);
-    return BlockRun.ranges(copies.values().stream().filter(copy -> !used.contains(copy)).toList());
+    BlockRunMap left = BlockRunMap.of(copies.all());
+    added.forEach(used -> left.remove(used.fileBlock(), used.end()));
+    return BlockRun.ranges(left.all());
   }
 }

@@ -56,7 +56,8 @@ public final class FileDefragmenter {
   FileDefragmenter(VolumeDefragmenter mover, InodeId inode) {
     this.mover = mover;
     this.inode = inode;
-    this.committed = new BlockMapCache(mover.meta, inode, mover.freshness, mover.nanoTime);
+    this.committed =
+        new BlockMapCache(mover.meta, inode, mover.freshness, mover.scheduler, mover.nanoTime);
     this.reader = new VolumeReader(mover.devices, mover.freshness, committed);
   }
 

@@ -199,11 +199,13 @@ final class ReservedBlockPool {
    * Takes one block without waiting for space or for other writers.
    *
    * @param inode an inode of the group, on whose behalf the block is requested
+   * @param expected the number of blocks that the caller is likely to take, including this one
    * @param afterAddress the address after which the block should preferably be placed; 0 for
    *     anywhere
    * @return the block, or null if the volumes have no free block now
    */
-  @Nullable ReservedRanges tryTakeOne(InodeId inode, long afterAddress) throws ErrorCodeException {
+  @Nullable ReservedRanges tryTakeOne(InodeId inode, int expected, long afterAddress)
+      throws ErrorCodeException {
     while (true) {
       int wanted;
       synchronized (this) {
@@ -211,7 +213,7 @@ final class ReservedBlockPool {
         if (here != null) {
           return here;
         }
-        wanted = scarce ? 1 : STEP_MIN;
+        wanted = scarce ? 1 : Math.max(STEP_MIN, Math.min(STEP_MAX, expected));
       }
       try {
         add(meta.reserveSpare(inode, poolSet, wanted, afterAddress));

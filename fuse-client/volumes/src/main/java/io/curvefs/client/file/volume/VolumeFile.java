@@ -68,7 +68,9 @@ final class VolumeFile implements FileIo {
   VolumeFile(VolumeIoContext store, @Nullable VolumeCache cache, InodeId inode) {
     this.store = store;
     this.inode = inode;
-    this.committed = new BlockMapCache(store.meta(), inode, store.freshness(), store.nanoTime());
+    this.committed =
+        new BlockMapCache(
+            store.meta(), inode, store.freshness(), store.scheduler(), store.nanoTime());
     this.reader = new VolumeReader(store.devices(), store.freshness(), committed);
     this.cached =
         cache == null ? null : new CachedVolumeReader(cache, store.meta(), inode, committed);

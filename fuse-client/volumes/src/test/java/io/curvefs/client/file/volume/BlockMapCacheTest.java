@@ -8,16 +8,21 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 
 class BlockMapCacheTest {
   private final VolumeFixture on = new VolumeFixture();
-  private final BlockMapCache map = new BlockMapCache(on.meta, INODE, on.freshness, on.nanos::get);
+  private final BlockMapCache map =
+      new BlockMapCache(on.meta, INODE, on.freshness, Scheduler.SYSTEM, on.nanos::get);
 
   @AfterEach
   void end() {
@@ -37,6 +42,55 @@ class BlockMapCacheTest {
           }
         };
     assertThat(map.locate(0, 2).runs()).containsExactly(new BlockRun(0, 2, BlockRun.HOLE));
+  }
+
+  @Test
+  void callers_that_know_the_same_new_version_do_not_void_the_answer() throws IOException {
+    var unused = map.locate(0, 2);
+    on.meta.truncate(INODE, 10);
+    map.invalidateIfOlderThan(2);
+    on.meta.takeRequests();
+    on.meta.whileAnswering = () -> map.invalidateIfOlderThan(2);
+
+    assertThat(map.locate(0, 2).version().length()).isEqualTo(10);
+    assertThat(on.meta.takeRequests()).containsExactly("CHUNKS");
+  }
+
+  @Test
+  void a_caller_that_knows_a_still_newer_version_voids_the_answer() throws IOException {
+    on.meta.truncate(INODE, 10);
+    map.invalidateIfOlderThan(2);
+    on.meta.whileAnswering =
+        () -> {
+          on.meta.whileAnswering = () -> {};
+          on.meta.truncate(INODE, 20);
+          map.invalidateIfOlderThan(3);
+        };
+
+    assertThat(map.locate(0, 2).version().length()).isEqualTo(20);
+  }
+
+  @Test
+  @Timeout(60)
+  void concurrent_callers_share_one_request() throws Exception {
+    List<FutureTask<BlockMapCache.BlockMapping>> others =
+        Stream.generate(() -> new FutureTask<>(() -> map.locate(0, 2))).limit(20).toList();
+    on.meta.whileAnswering =
+        () -> {
+          on.meta.whileAnswering = () -> {};
+          for (Runnable other : others) {
+            Thread thread = new Thread(other);
+            thread.start();
+            on.await(() -> !thread.isAlive() || thread.getState() == Thread.State.WAITING);
+          }
+        };
+
+    BlockMapCache.BlockMapping first = map.locate(0, 2);
+
+    for (FutureTask<BlockMapCache.BlockMapping> other : others) {
+      assertThat(other.get()).isEqualTo(first);
+    }
+    assertThat(on.meta.takeRequests()).containsExactly("CHUNKS");
   }
 
   @Test

@@ -10,6 +10,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.client.file.AppendPart;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.SessionId;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.slice.FileSpans;
 import java.io.ByteArrayOutputStream;
@@ -131,6 +132,34 @@ class SharedBlockTest {
     writeAndFlush(on.openElsewhere(), 100, filled(10, 2));
 
     assertThat(on.meta.blocksOf(INODE)).isEqualTo(blocks);
+  }
+
+  @Test
+  void a_merge_of_many_scattered_blocks_takes_few_log_entries_even_if_it_is_repeated()
+      throws IOException {
+    int blocks = 2048;
+    byte[] expected = filled(2 * blocks * 4096, 1);
+    writeAndFlush(on.file, 0, expected);
+    VolumeFile second = on.openElsewhere();
+    on.pool.releaseSpare(true);
+    for (int at = 0; at < expected.length; at += 2 * 4096) {
+      second.write(at, ByteBuffer.wrap(filled(1, 2)));
+      expected[at] = 2;
+    }
+    beforeNextCommit(
+        () -> {
+          writeAndFlush(on.file, 1, filled(1, 3));
+          on.intentStore.session = new SessionId(2); // as if the intents had become idle
+          on.intentStore.requests.set(0);
+        });
+    expected[1] = 3;
+    on.meta.takeRequests();
+
+    second.flush();
+
+    assertThat(on.meta.takeRequests()).containsOnlyOnce("RESERVE");
+    assertThat(on.intentStore.requests).hasValueLessThan(blocks / 100);
+    on.assertHolds(expected);
   }
 
   @ParameterizedTest

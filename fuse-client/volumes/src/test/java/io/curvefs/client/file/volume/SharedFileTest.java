@@ -11,6 +11,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.device.fault.FaultyDevice.Operation;
 import java.io.IOException;
@@ -372,7 +373,7 @@ class SharedFileTest {
     new VolumeBlockCommitter(
             on.store,
             INODE,
-            new BlockMapCache(on.meta, INODE, on.freshness, on.nanos::get),
+            new BlockMapCache(on.meta, INODE, on.freshness, Scheduler.SYSTEM, on.nanos::get),
             new BlockRunMap(),
             on.store.servedFiles().open(INODE))
         .run(
