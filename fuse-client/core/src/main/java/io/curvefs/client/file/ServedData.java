@@ -12,12 +12,21 @@ public interface ServedData {
   /** For a file that is not open. */
   ServedData NONE = new ServedData() {};
 
+  /** The argument of {@link #start} for a kernel that has no pages of the file. */
+  long NO_PAGES = -1;
+
   /**
    * Records that a handle can both read and write. Has no effect while {@link #isTracked}.
    *
-   * @param hasPages whether the kernel may already have pages of the file
+   * @param pagesVersion the data version of the pages that the kernel may already have, or {@link
+   *     #NO_PAGES}
    */
-  default void start(boolean hasPages) {}
+  default void start(long pagesVersion) {}
+
+  /** Like {@link #start(long)}, if any pages are known to be current. */
+  default void start(boolean hasPages) {
+    start(hasPages ? Long.MAX_VALUE : NO_PAGES);
+  }
 
   /**
    * Like {@link #start}, for a handle of an earlier worker.

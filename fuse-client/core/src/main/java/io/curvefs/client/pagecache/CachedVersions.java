@@ -1,5 +1,6 @@
 package io.curvefs.client.pagecache;
 
+import io.curvefs.client.file.ServedData;
 import io.curvefs.client.meta.table.RecordReader;
 import io.curvefs.client.meta.table.RecordWriter;
 
@@ -11,7 +12,7 @@ import io.curvefs.client.meta.table.RecordWriter;
  * @param length the version of the length, which may be encoded as {@link #unconfirmed}
  */
 public record CachedVersions(long length, long pages) {
-  static final long NONE = -1;
+  static final long NONE = ServedData.NO_PAGES;
   static final CachedVersions NOTHING = new CachedVersions(NONE, NONE);
 
   /**

@@ -176,8 +176,7 @@ final class OpenFiles {
   void allowMapping(FileHandle open) {
     synchronized (stripes.of(open.data.inode())) {
       pageCache.allowMapping(open.cached);
-      InodeId inode = open.data.inode();
-      open.data.served().start(pageCache.versions().mayHavePages(inode));
+      open.data.served().start(pageCache.versions().versionsOf(open.data.inode()).pages());
       if (open.saved != null) {
         open.saved.advancePagesVersion(open.cached.openedVersion());
         open.file.mappable.add(open.saved);

@@ -17,16 +17,16 @@ import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
 import java.util.TreeMap;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Passes the events of an open file in a bucket to its {@link ServedExtents}. Thread-safe. */
 final class ServedDataTracker implements ServedData {
   private static final Logger log = LoggerFactory.getLogger(ServedDataTracker.class);
-
-  /** The response to an open has the extents of this much. */
-  private static final long BYTES_KNOWN_AT_OPEN = 4L * ChunkLayout.CHUNK_BYTES;
 
   private static final int CHUNKS_PER_REQUEST = 64;
 
@@ -37,6 +37,7 @@ final class ServedDataTracker implements ServedData {
   private final ObjectFileWriter writer;
   private final ServedExtents served;
   private final AtomicInteger mergeRequests = new AtomicInteger();
+  private final AtomicBoolean mustDropPages = new AtomicBoolean();
 
   ServedDataTracker(
       ObjectIoContext store,
@@ -52,27 +53,38 @@ final class ServedDataTracker implements ServedData {
     this.served = written.overlay().served();
   }
 
+  /** If a change has overtaken the open, no extents describe the pages, so they are dropped. */
   @Override
-  public void start(boolean hasPages) {
-    if (written.tryTrackServed()) {
-      if (hasPages) {
-        served.onServedUnseen();
-      }
-      recordOpenedVersion(hasPages);
+  public void start(long pagesVersion) {
+    if (!written.tryTrackServed()) {
+      return;
     }
+    Attributes known = store.namespace().lastCached(inode);
+    boolean hasPages = pagesVersion != NO_PAGES;
+    boolean keepsPages = hasPages && known != null && known.dataVersion() <= pagesVersion;
+    mustDropPages.set(hasPages && !keepsPages);
+    if (keepsPages) {
+      served.onServedUnseen();
+    }
+    recordOpenedVersion(known, keepsPages);
+  }
+
+  @Override
+  public boolean takeMustDropPages() {
+    return mustDropPages.getAndSet(false);
   }
 
   @Override
   public void inherit(long pagesVersion) {
     if (written.tryTrackServed()) {
       served.onServedUnseen();
-      recordOpenedVersion(false); // its extents may be newer than the pages
+      // Its extents may be newer than the pages.
+      recordOpenedVersion(store.namespace().lastCached(inode), false);
     }
     served.onInherited(pagesVersion);
   }
 
-  private void recordOpenedVersion(boolean hasPages) {
-    Attributes known = store.namespace().lastCached(inode);
+  private void recordOpenedVersion(@Nullable Attributes known, boolean hasPages) {
     if (known == null) {
       return;
     }
@@ -80,8 +92,11 @@ final class ServedDataTracker implements ServedData {
     served.onOpenedAt(version);
     boolean hasAppends = written.overlay().hasUncommittedAppends();
     if (hasPages) {
-      recordCachedChunks(version, hasAppends ? known.length() : Long.MAX_VALUE);
-      if (known.length() > BYTES_KNOWN_AT_OPEN) {
+      Map<Integer, List<Extent>> cached = chunks.cachedAt(version);
+      long end = hasAppends ? known.length() : Long.MAX_VALUE;
+      cached.forEach((index, committed) -> recordCachedChunk(index, committed, version, end));
+      if (!IntStream.range(0, ChunkLayout.chunkCount(known.length()))
+          .allMatch(cached::containsKey)) {
         store.flushes().execute(() -> recordOtherChunks(version, known.length()));
       }
     }
@@ -91,20 +106,13 @@ final class ServedDataTracker implements ServedData {
   }
 
   /** Records the extents up to an offset, with this mount's journaled blocks, without a request. */
-  private void recordCachedChunks(long version, long end) {
-    chunks
-        .cachedAt(version)
-        .forEach(
-            (index, committed) -> {
-              List<Extent> all = new ArrayList<>(committed);
-              all.addAll(
-                  written.overlay().pendingExtents(index, /* withAppends= */ false).extents());
-              long bytes =
-                  Math.min(ChunkLayout.CHUNK_BYTES, end - (long) index * ChunkLayout.CHUNK_BYTES);
-              if (bytes > 0 && chunks.version() == version) {
-                served.onServed(index, VisibleExtents.of(all).withHoles(0, (int) bytes), version);
-              }
-            });
+  private void recordCachedChunk(int index, List<Extent> committed, long version, long end) {
+    List<Extent> all = new ArrayList<>(committed);
+    all.addAll(written.overlay().pendingExtents(index, /* withAppends= */ false).extents());
+    long bytes = Math.min(ChunkLayout.CHUNK_BYTES, end - (long) index * ChunkLayout.CHUNK_BYTES);
+    if (bytes > 0 && chunks.version() == version) {
+      served.onServed(index, VisibleExtents.of(all).withHoles(0, (int) bytes), version);
+    }
   }
 
   /** Fetches the bases of the pages that the kernel may have had before the open. */

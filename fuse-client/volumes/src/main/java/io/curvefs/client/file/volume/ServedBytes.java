@@ -91,7 +91,7 @@ final class ServedBytes implements ServedData {
   // ---- descriptors ----
 
   @Override
-  public void start(boolean hasPages) {
+  public void start(long pagesVersion) {
     Attributes known = meta.lastSeen(inode);
     Content now = known == null ? null : contentOf(known);
     synchronized (this) {
@@ -100,7 +100,7 @@ final class ServedBytes implements ServedData {
       }
       if (now == null || !now.equals(stoppedAt)) {
         discard();
-        mustDropPages = hasPages;
+        mustDropPages = pagesVersion != NO_PAGES;
       }
       stoppedAt = null;
       isTracked = true;
@@ -114,7 +114,7 @@ final class ServedBytes implements ServedData {
 
   @Override
   public void inherit(long pagesVersion) {
-    start(true);
+    start(pagesVersion);
     synchronized (this) {
       ranges.onInherited(pagesVersion);
     }
