@@ -4,10 +4,12 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.pagecache.PageCacheContract.Flags;
 import io.curvefs.client.vfs.HandleOperations;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.DataMount;
+import io.curvefs.simulation.Journals;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedMount;
 import io.curvefs.simulation.SplitChecker;
@@ -57,7 +59,23 @@ final class Programs {
   Descriptor open(SimulatedMount host, InodeId file, Flags flags) throws IOException {
     SimulatedKernel kernel = testbed.kernel(host);
     kernel.addMemoryPressure();
-    return kernel.open(file, flags, simulation.chance(0.5));
+    long deadline = simulation.nanos() + Scenario.LIVENESS_BOUND.toNanos();
+    while (true) {
+      try {
+        return kernel.open(file, flags, simulation.chance(0.5));
+      } catch (ErrorCodeException e) {
+        if (!mayAwaitSlowUploads(e) || simulation.nanos() > deadline) {
+          throw e;
+        }
+      }
+    }
+  }
+
+  /** A mapped writer's merge can wait for slow uplinks for longer than a host's short timeout. */
+  private boolean mayAwaitSlowUploads(ErrorCodeException failure) {
+    return !testbed.writesInPlace()
+        && Journals.areUsedBy(simulation.seed())
+        && String.valueOf(failure.getMessage()).contains("still flushing its mapping");
   }
 
   boolean areRunningOn(SimulatedMount host) {
