@@ -162,7 +162,7 @@ public final class DataMount {
   public void forgetServedData(InodeId file, long dataVersion) {
     ServedData served = data.find(file).served();
     served.stop();
-    served.start(true);
+    served.start(Long.MAX_VALUE);
     served.onReplaced(FileSpans.ALL, dataVersion);
   }
 

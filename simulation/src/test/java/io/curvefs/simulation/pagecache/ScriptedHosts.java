@@ -151,7 +151,7 @@ final class ScriptedHosts {
         volume != null ? volume.dataOf(host.mount) : dataMounts.get(host.mount).data();
     ServedData other =
         data.open(cluster.create(InodeId.ROOT, "of" + hosts, FileType.REGULAR)).served();
-    other.start(false);
+    other.start(ServedData.NO_PAGES);
     for (long i = 0; i < 132_000; i++) {
       other.onChangedElsewhere(FileSpans.of(2 * i, 2 * i + 1), Long.MAX_VALUE, true);
     }

@@ -23,11 +23,6 @@ public interface ServedData {
    */
   default void start(long pagesVersion) {}
 
-  /** Like {@link #start(long)}, if any pages are known to be current. */
-  default void start(boolean hasPages) {
-    start(hasPages ? Long.MAX_VALUE : NO_PAGES);
-  }
-
   /**
    * Like {@link #start}, for a handle of an earlier worker.
    *

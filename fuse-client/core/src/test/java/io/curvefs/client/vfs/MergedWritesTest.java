@@ -63,14 +63,18 @@ class MergedWritesTest extends OnLocalMount {
   private final class Host {
     final LocalMount mount;
     final long handle;
+    final boolean keptPages;
     final byte[] data = new byte[LENGTH];
     final AtomicInteger drops = new AtomicInteger();
     long requests;
 
     Host(LocalMount mount) throws IOException {
+      this(mount, mount.vfs.requests().open(file, OpenFlags.READ_WRITE, 0));
+    }
+
+    Host(LocalMount mount, OpenResult opened) throws IOException {
       this.mount = mount;
-      OpenResult opened = mount.vfs.requests().open(file, OpenFlags.READ_WRITE, 0);
-      mount.vfs.requests().finishOpen(opened, OpenFlags.READ_WRITE);
+      keptPages = mount.vfs.requests().finishOpen(opened, OpenFlags.READ_WRITE).keepPages();
       this.handle = opened.handle();
     }
 
@@ -477,7 +481,7 @@ class MergedWritesTest extends OnLocalMount {
   private void forgetServedData() throws IOException {
     ServedData served = Objects.requireNonNull(mount.data.find(file)).served();
     served.stop();
-    served.start(true);
+    served.start(Long.MAX_VALUE);
     served.onReplaced(FileSpans.ALL, mount.namespace.lastKnown(file).dataVersion());
   }
 
@@ -514,6 +518,35 @@ class MergedWritesTest extends OnLocalMount {
 
     assertThat(mount.requests("COMMIT") - commits).isEqualTo(1);
     assertStored(original);
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void a_write_to_a_cached_file_succeeds_even_if_a_notice_has_overtaken_the_open(
+      boolean isOvertaken) throws IOException {
+    OpenResult reader = vfs.requests().open(file, OpenFlags.READ_ONLY, 0);
+    vfs.requests().finishOpen(reader, OpenFlags.READ_ONLY); // keeps the watch
+    vfs.handles().release(here.handle);
+    OpenResult opened = vfs.requests().open(file, OpenFlags.READ_WRITE, 0);
+    if (isOvertaken) {
+      there.write(LENGTH - 1, LENGTH);
+      there.sync();
+    }
+    here = new Host(mount, opened);
+    byte[] expected = original.clone();
+    here.data[0] = ++expected[0];
+    here.data[1] = ++expected[1];
+    there.data[1] = (byte) (original[1] + 2);
+    there.data[2] = ++expected[2];
+
+    here.write(0, 2);
+    there.write(1, 3);
+    there.sync();
+    here.sync();
+
+    assertStored(expected);
+    assertThat(here.keptPages).isEqualTo(!isOvertaken);
+    vfs.handles().release(reader.handle());
   }
 
   @Test

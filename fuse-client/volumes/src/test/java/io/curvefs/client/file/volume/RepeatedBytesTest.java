@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.client.file.AppendPart;
+import io.curvefs.client.file.ServedData;
 import io.curvefs.client.file.WriteKind;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.slice.FileSpans;
@@ -58,7 +59,7 @@ class RepeatedBytesTest {
     create(LENGTH);
     on.intentStore.lostWriters.add(1L);
     VolumeFile file = followsLostHost ? on.openElsewhere() : on.file;
-    file.served().start(false);
+    file.served().start(ServedData.NO_PAGES);
     byte[] pages = readPages(file, 0, LENGTH);
     List<BlockRun> blocks = on.meta.blocksOf(INODE);
     on.device.forget();
@@ -79,7 +80,7 @@ class RepeatedBytesTest {
   void a_second_writer_merges_adjacent_pages_in_one_transfer() throws IOException {
     create(LENGTH);
     VolumeFile other = on.openElsewhere();
-    other.served().start(false);
+    other.served().start(ServedData.NO_PAGES);
     byte[] pages = readPages(other, 0, LENGTH);
     pages[7]++;
     on.device.forget();
@@ -97,7 +98,7 @@ class RepeatedBytesTest {
   void a_page_whose_copy_was_evicted_fails_only_if_another_mount_has_written_to_it(
       boolean isSamePage) throws IOException {
     create(2 * VolumeFixture.COPIED_BYTES_MAX);
-    on.file.served().start(false);
+    on.file.served().start(ServedData.NO_PAGES);
     byte[] page = Arrays.copyOf(readPages(on.file, 0, 2 * VolumeFixture.COPIED_BYTES_MAX), 4096);
     page[0]++;
     writeBack(on.file, 0, page);
@@ -125,7 +126,7 @@ class RepeatedBytesTest {
   void an_evicted_copy_needs_no_notice_to_tell_whether_its_page_has_changed(boolean isSamePage)
       throws IOException {
     create(2 * VolumeFixture.COPIED_BYTES_MAX);
-    on.file.served().start(false);
+    on.file.served().start(ServedData.NO_PAGES);
     byte[] page = Arrays.copyOf(readPages(on.file, 0, 2 * VolumeFixture.COPIED_BYTES_MAX), 4096);
     for (int i = 0; i < 2; i++) { // the second base is the first write, which is not committed
       page[0]++;
@@ -152,7 +153,7 @@ class RepeatedBytesTest {
   void a_sole_writer_overwrites_a_page_whose_copy_was_evicted_in_place_without_a_read()
       throws IOException {
     create(2 * VolumeFixture.COPIED_BYTES_MAX);
-    on.file.served().start(false);
+    on.file.served().start(ServedData.NO_PAGES);
     byte[] page = Arrays.copyOf(readPages(on.file, 0, 2 * VolumeFixture.COPIED_BYTES_MAX), 4096);
     List<BlockRun> blocks = on.meta.blocksOf(INODE);
     on.device.forget();
@@ -170,7 +171,7 @@ class RepeatedBytesTest {
   void adjacent_pages_whose_copies_were_evicted_are_checked_in_one_transfer() throws IOException {
     int length = 2 * VolumeFixture.COPIED_BYTES_MAX;
     create(length);
-    on.file.served().start(false);
+    on.file.served().start(ServedData.NO_PAGES);
     readPages(on.file, 0, length);
     VolumeFile other = on.openElsewhere();
     other.write(length - 4096, ByteBuffer.wrap(filled(4096, 9)));
@@ -192,7 +193,7 @@ class RepeatedBytesTest {
   @Test
   void a_mapped_page_does_not_repeat_an_append_that_has_moved() throws IOException {
     create(10);
-    on.file.served().start(false);
+    on.file.served().start(ServedData.NO_PAGES);
     byte[] page = Arrays.copyOf(readPages(on.file, 0, 4096), 15);
     on.file.append(10, ByteBuffer.wrap(filled(5, 3)), new AppendPart(false, 10), 0);
     VolumeFile other = on.openElsewhere();
@@ -217,7 +218,7 @@ class RepeatedBytesTest {
     List<VolumeFile> files = List.of(on.file, on.openElsewhere(), on.openElsewhere());
     byte[][] views = new byte[3][];
     for (int mount = 0; mount < 3; mount++) {
-      files.get(mount).served().start(false);
+      files.get(mount).served().start(ServedData.NO_PAGES);
       views[mount] = readPages(files.get(mount), 0, LENGTH);
     }
 
@@ -251,7 +252,7 @@ class RepeatedBytesTest {
       throws IOException {
     Random random = new Random(repetition.getCurrentRepetition());
     VolumeFile file = on.file;
-    file.served().start(false);
+    file.served().start(ServedData.NO_PAGES);
     byte[] expected = new byte[0];
 
     for (int step = 0; step < 80; step++) {
