@@ -1,5 +1,7 @@
 package io.curvefs.id;
 
+import org.jspecify.annotations.Nullable;
+
 /**
  * A raft group. Group 0 is the coordinator, the others hold partitions.
  *
@@ -12,6 +14,17 @@ public record RaftGroupId(int value) {
     if (value < 0) {
       throw new IllegalArgumentException("not a group id: " + value);
     }
+  }
+
+  /** Written out, like {@link InodeId#equals}. */
+  @Override
+  public boolean equals(@Nullable Object other) {
+    return other instanceof RaftGroupId group && group.value == value;
+  }
+
+  @Override
+  public int hashCode() {
+    return value;
   }
 
   @Override

@@ -2,6 +2,7 @@ package io.curvefs.runtime.libc;
 
 import java.nio.ByteBuffer;
 import jnr.ffi.LibraryLoader;
+import jnr.ffi.annotations.IgnoreError;
 import jnr.ffi.annotations.In;
 import jnr.ffi.annotations.Out;
 
@@ -168,8 +169,9 @@ public interface LibC {
 
   int setxattr(@In byte[] path, String name, @In byte[] value, long size, int flags);
 
-  /** The time is seconds and nanoseconds. */
-  int clock_gettime(int clock, @Out long[] time);
+  /** The time is two longs: seconds and nanoseconds. */
+  @IgnoreError
+  int clock_gettime(int clock, long time);
 
   long sysconf(int name);
 

@@ -2,8 +2,11 @@ package io.curvefs.runtime.time;
 
 import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.libc.LibC;
+import io.curvefs.runtime.libc.NativeMemory;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.lang.management.ManagementFactory;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.concurrent.ArrayBlockingQueue;
@@ -25,7 +28,21 @@ import org.jspecify.annotations.Nullable;
 
 /** See {@link Scheduler#SYSTEM}. */
 final class SystemScheduler implements Scheduler {
-  private static final int CLOCK_BOOTTIME = 7;
+  private static final ThreadLocal<BootClock> BOOT_CLOCKS = ThreadLocal.withInitial(BootClock::new);
+
+  /** Each use of a lease reads this clock, and passing an array would cost more than the call. */
+  private static final class BootClock {
+    private static final int CLOCK_BOOTTIME = 7;
+
+    private final ByteBuffer time =
+        ByteBuffer.allocateDirect(2 * Long.BYTES).order(ByteOrder.nativeOrder());
+    private final long address = NativeMemory.address(time);
+
+    long read() {
+      LibC.INSTANCE.clock_gettime(CLOCK_BOOTTIME, address);
+      return time.getLong(0) * 1_000_000_000 + time.getLong(Long.BYTES);
+    }
+  }
 
   /** Initialized on first use, because loading the provider delays the start of a command. */
   private static final class Entropy {
@@ -46,9 +63,7 @@ final class SystemScheduler implements Scheduler {
 
   @Override
   public long bootNanos() {
-    long[] time = new long[2];
-    LibC.INSTANCE.clock_gettime(CLOCK_BOOTTIME, time);
-    return TimeUnit.SECONDS.toNanos(time[0]) + time[1];
+    return BOOT_CLOCKS.get().read();
   }
 
   @Override

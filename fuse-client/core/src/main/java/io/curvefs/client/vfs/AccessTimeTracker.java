@@ -129,7 +129,7 @@ public final class AccessTimeTracker implements HandoverParticipant, AutoCloseab
 
   /** Counts a read. Never waits. */
   void onRead(InodeId file) {
-    if (!isEnabled || !meta.fileSystem().hasReadsTrackedSince() || !isDue(file)) {
+    if (!isEnabled || !meta.fileSystem().hasReadsTrackedSince() || !isDue(file, nowSeconds())) {
       return;
     }
     if (waiting.size() < WAITING_FILES_MAX) {
@@ -142,11 +142,14 @@ public final class AccessTimeTracker implements HandoverParticipant, AutoCloseab
     scheduleReport();
   }
 
-  private boolean isDue(InodeId file) {
+  private boolean isDue(InodeId file, long nowSeconds) {
     Attributes known = namespace.lastCached(file);
     return known == null
-        || AccessTimes.isDue(
-            known.type(), known.extras(), known.atimeSeconds(), meta.clock().now().getSeconds());
+        || AccessTimes.isDue(known.type(), known.extras(), known.atimeSeconds(), nowSeconds);
+  }
+
+  private long nowSeconds() {
+    return meta.clock().now().getSeconds();
   }
 
   private void countOpenFiles() {
@@ -189,15 +192,18 @@ public final class AccessTimeTracker implements HandoverParticipant, AutoCloseab
 
   /** A file keeps waiting until a leader has confirmed it. */
   private void report(Duration timeout) {
-    waiting.keySet().removeIf(file -> !isDue(file)); // another mount has reported it meanwhile
+    List<InodeId> read = new ArrayList<>(waiting.keySet());
+    read.sort(Comparator.comparingLong(InodeId::value)); // both sides store neighbours together
+    long now = nowSeconds();
     CompletableFuture<Boolean> ended = new CompletableFuture<>();
     List<InodeId> due = new ArrayList<>();
-    for (InodeId file : List.copyOf(waiting.keySet())) {
-      if (waiting.replace(file, ended) != null) {
+    for (InodeId file : read) {
+      if (!isDue(file, now)) {
+        waiting.remove(file); // another mount has reported it meanwhile
+      } else if (waiting.replace(file, ended) != null) {
         due.add(file);
       }
     }
-    due.sort(Comparator.comparingLong(InodeId::value));
     Deadline deadline = Deadline.in(meta.scheduler(), timeout);
     try {
       for (int at = 0; at < due.size(); at += EAGER_FILES) {

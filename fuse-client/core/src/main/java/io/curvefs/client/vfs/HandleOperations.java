@@ -171,7 +171,7 @@ public final class HandleOperations {
   /** The file stays open during a wait, so it may be removed or replaced. */
   private OpenedInode afterWait(OpenedInode opened, boolean isVerified) throws ErrorCodeException {
     Attributes now = namespace.lastKnown(opened.attributes().id());
-    return new OpenedInode(now, FileChunks.getDefaultInstance(), opened.requestedAt(), isVerified);
+    return new OpenedInode(now, FileChunks::getDefaultInstance, opened.requestedAt(), isVerified);
   }
 
   private boolean isLogTail(Attributes file) {

@@ -171,6 +171,17 @@ final class InFlightFuseRequests {
           || (length > FuseRequestBuffer.SAVED_BYTES && opcode != WRITE);
     }
 
+    /** An identity hash would cost each request a call into the JVM. */
+    @Override
+    public int hashCode() {
+      return Long.hashCode(unique >>> 1); // the kernel's ids are even
+    }
+
+    @Override
+    public boolean equals(@Nullable Object other) {
+      return this == other;
+    }
+
     /** A successor may lack the data of a write. */
     boolean isRepeatable() {
       return opcode != WRITE;
@@ -281,6 +292,7 @@ final class InFlightFuseRequests {
       abandonIfKilled(request);
     }
     if (request.opcode == RELEASE
+        && !earlier.isEmpty()
         && earlier.stream()
             .anyMatch(each -> each.opcode == WRITE || FLUSHES.contains(each.opcode))) {
       onWriterGone.accept(NativeMemory.getLong(header + RELEASED_HANDLE));

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -20,6 +21,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.IntConsumer;
+import org.jspecify.annotations.Nullable;
 
 /** Caches the committed extents of one file, all from the same data version. Thread-safe. */
 public final class FileExtentCache {
@@ -50,9 +52,13 @@ public final class FileExtentCache {
   @GuardedBy("this")
   private int generation = -1;
 
-  /** The extents by chunk index. An empty list is a hole; an absent entry is not cached. */
+  /** Used only through {@link #cached} and {@link #clear}. */
   @GuardedBy("this")
-  private final Map<Integer, List<Extent>> cached = new HashMap<>();
+  private final Map<Integer, List<Extent>> decoded = new HashMap<>();
+
+  /** The last open, until its chunks are needed. They are newer than {@link #decoded}. */
+  @GuardedBy("this")
+  private @Nullable OpenedInode undecoded;
 
   private final FileDataListener listener;
 
@@ -65,11 +71,28 @@ public final class FileExtentCache {
     this.versionLearnedAt = clock.bootNanos();
   }
 
+  /** Returns the extents by chunk index. An empty list is a hole; an absent entry is not cached. */
+  @GuardedBy("this")
+  private Map<Integer, List<Extent>> cached() {
+    if (undecoded != null) {
+      FileChunks first = undecoded.chunks();
+      undecoded = null;
+      put(first.getChunksList(), 0, first.getChunksKnown());
+    }
+    return decoded;
+  }
+
+  @GuardedBy("this")
+  private void clear() {
+    undecoded = null;
+    decoded.clear();
+  }
+
   /** Returns the extents of a chunk, oldest first. */
   public List<Extent> extents(int index) throws ErrorCodeException {
     for (int attempts = 0; ; attempts++) {
       synchronized (this) {
-        List<Extent> extents = cached.get(index);
+        List<Extent> extents = cached().get(index);
         if (extents != null) {
           return extents;
         }
@@ -88,12 +111,9 @@ public final class FileExtentCache {
                   + inode
                   + " is a different file since the metadata was restored from a backup");
         }
-        update(
-            now.getDataVersion(),
-            reply.getChunksList(),
-            index,
-            index + CHUNKS_PER_REQUEST,
-            requestedAt);
+        if (tryAdopt(now.getDataVersion(), requestedAt)) {
+          put(reply.getChunksList(), index, index + CHUNKS_PER_REQUEST);
+        }
       }
     }
   }
@@ -111,7 +131,7 @@ public final class FileExtentCache {
 
   /** Returns the chunks that are cached, or none if they are of another data version. */
   synchronized Map<Integer, List<Extent>> cachedAt(long version) {
-    return version == dataVersion ? Map.copyOf(cached) : Map.of();
+    return version == dataVersion ? Map.copyOf(cached()) : Map.of();
   }
 
   /**
@@ -126,7 +146,7 @@ public final class FileExtentCache {
 
   @GuardedBy("this")
   private void resetToVersion(long version) {
-    cached.clear();
+    clear();
     dataVersion = version;
     versionLearnedAt = clock.bootNanos();
   }
@@ -167,30 +187,38 @@ public final class FileExtentCache {
   /**
    * Caches the chunks returned by an open. Keeps the cached ones if the data version is unchanged.
    */
-  synchronized void opened(Attributes attributes, FileChunks chunks, long requestedAt) {
-    update(
-        attributes.dataVersion(), chunks.getChunksList(), 0, chunks.getChunksKnown(), requestedAt);
+  synchronized void opened(OpenedInode opened) {
+    if (tryAdopt(opened.attributes().dataVersion(), opened.requestedAt())) {
+      var unused = cached(); // an earlier open may have brought more chunks
+      undecoded = opened;
+    }
   }
 
   /**
-   * Caches the chunks of a response. A response with an older data version is normally stale, and
-   * is ignored. But if its request was sent after the newer version was learned, the metadata must
-   * have been restored from a backup, so the cache is cleared and adopts the older version.
+   * Returns whether the chunks of a response may be cached. A response with an older data version
+   * is normally stale, and is ignored. But if its request was sent after the newer version was
+   * learned, the metadata must have been restored from a backup, so the cache is cleared and adopts
+   * the older version.
    */
   @GuardedBy("this")
-  private void update(
-      long version, List<IndexedChunk> chunks, int first, int endChunk, long requestedAt) {
+  private boolean tryAdopt(long version, long requestedAt) {
     if (version < dataVersion && requestedAt - versionLearnedAt <= 0) {
-      return;
+      return false;
     }
     if (version != dataVersion) {
       resetToVersion(version);
     }
+    return true;
+  }
+
+  @GuardedBy("this")
+  private void put(List<IndexedChunk> chunks, int first, int endChunk) {
+    Map<Integer, List<Extent>> all = cached();
     for (int index = first; index < endChunk; index++) {
-      cached.put(index, List.of());
+      all.put(index, List.of());
     }
     for (IndexedChunk chunk : chunks) {
-      cached.put(chunk.getIndex(), chunk.getChunk().getExtentsList());
+      all.put(chunk.getIndex(), chunk.getChunk().getExtentsList());
     }
   }
 
@@ -201,14 +229,14 @@ public final class FileExtentCache {
       dataVersion = after.dataVersion();
       versionLearnedAt = clock.bootNanos();
       for (ChunkExtents chunk : added) {
-        List<Extent> before = cached.get(chunk.getIndex());
+        List<Extent> before = cached().get(chunk.getIndex());
         if (before != null) {
           List<Extent> both = new ArrayList<>(before);
           both.addAll(chunk.getExtentsList());
           if (both.size() / ADDED_MAX == before.size() / ADDED_MAX) {
-            cached.put(chunk.getIndex(), both);
+            cached().put(chunk.getIndex(), both);
           } else {
-            cached.remove(chunk.getIndex());
+            cached().remove(chunk.getIndex());
           }
         }
       }
@@ -227,11 +255,11 @@ public final class FileExtentCache {
   }
 
   synchronized void invalidate(int index) {
-    cached.remove(index);
+    cached().remove(index);
   }
 
   /** Invalidates the cached extents, after an external change or a missing object. */
   public synchronized void invalidate() {
-    cached.clear();
+    clear();
   }
 }

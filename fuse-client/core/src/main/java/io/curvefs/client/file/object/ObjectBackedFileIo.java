@@ -90,7 +90,7 @@ public final class ObjectBackedFileIo implements FileIo {
       uploader.onFileDeleted();
     }
     chunks.setGeneration(Math.max(chunks.generation(), generation));
-    chunks.opened(opened.attributes(), opened.chunks(), opened.requestedAt());
+    chunks.opened(opened);
   }
 
   @Override

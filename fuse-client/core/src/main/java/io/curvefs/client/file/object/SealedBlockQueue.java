@@ -134,7 +134,7 @@ final class SealedBlockQueue {
   }
 
   boolean hasWriteThroughUpTo(long sequence) {
-    return hasUpTo(undurable(), sequence, PendingBlock::isWriteThrough);
+    return hasUpTo(sequence) && hasUpTo(undurable(), sequence, PendingBlock::isWriteThrough);
   }
 
   boolean hasWriteThrough() {

@@ -215,15 +215,17 @@ final class CachedInode extends CachedValue {
   }
 
   /** Applies a read, unless the attributes are of a later change, which may have set the atime. */
-  void applyRead(InodeId id, Timestamp time) {
+  boolean tryApplyRead(InodeId id, Timestamp time) {
     Attributes known = attributes(id);
     boolean isChangedLater =
         known.ctimeSeconds() != time.getSeconds()
             ? known.ctimeSeconds() > time.getSeconds()
             : known.ctimeNanos() > time.getNanos();
-    if (!isChangedLater && known.atimeSeconds() < time.getSeconds()) {
-      attributes = encodeAttributes(known.withAtime(time.getSeconds()));
+    if (isChangedLater || known.atimeSeconds() >= time.getSeconds()) {
+      return false;
     }
+    attributes = encodeAttributes(known.withAtime(time.getSeconds()));
+    return true;
   }
 
   boolean hasChunks() {

@@ -404,7 +404,7 @@ public final class InodeCache {
     return isLeased || areChunksFresh(known)
         ? new OpenedInode(
             known.attributes(file),
-            known.chunks(chunksCodec),
+            () -> known.chunks(chunksCodec),
             isLeased ? now : known.chunksRequestedAt,
             isLeased)
         : null;
@@ -447,7 +447,8 @@ public final class InodeCache {
   }
 
   public void applyRead(InodeId inode, Timestamp time) {
-    modify(inode, known -> known.applyRead(inode, time));
+    inodes.updateWithoutAdmission(
+        inode, known -> known != null && known.tryApplyRead(inode, time) ? known : null);
   }
 
   // ---- revalidation ----

@@ -81,6 +81,20 @@ final class CacheRevalidator {
     boolean contains(InodeId inode) {
       return equals(of(group, inode));
     }
+
+    /** Written out, like {@link InodeId#equals}, because each use of the cache needs it. */
+    @Override
+    public boolean equals(@Nullable Object other) {
+      return other instanceof Segment segment
+          && segment.position == position
+          && segment.isBelowBase == isBelowBase
+          && segment.group.equals(group);
+    }
+
+    @Override
+    public int hashCode() {
+      return 31 * Long.hashCode(position / SEGMENT_INODES) + group.value();
+    }
   }
 
   /** The progress of one segment in one epoch. It has one request in flight at a time. */
