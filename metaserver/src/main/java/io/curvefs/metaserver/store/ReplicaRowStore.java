@@ -57,6 +57,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
   private TombstoneCompactor compactor;
   private Options options;
   private @Nullable RocksDB db;
+  private boolean isClosed;
 
   private ReplicaRowStore(
       Path directory,
@@ -524,6 +525,9 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
   public void restore(Path checkpoint) throws IOException {
     handleLock.writeLock().lock();
     try {
+      if (isClosed) { // the directory may have another user by now
+        throw new IOException("the store in " + directory + " is closed");
+      }
       closeDb();
       Files.deleteIfExists(directory.resolve(CURRENT));
       LocalFiles.force(directory);
@@ -576,10 +580,10 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
   public void close() {
     handleLock.writeLock().lock();
     try {
+      isClosed = true;
       closeDb();
       readOptions.close();
       writeOptions.close();
-
     } finally {
       handleLock.writeLock().unlock();
     }

@@ -104,6 +104,22 @@ class StateStoreTest {
     }
   }
 
+  /** A replica that is stopped while it starts may still have the load of its snapshot queued. */
+  @Test
+  void a_restore_after_the_close_leaves_the_directory_to_its_next_user() throws IOException {
+    Path state = directory.resolve("state");
+    Path snapshot = checkpoint(NEW);
+    ReplicaRowStore closed = open(state);
+    put(closed, OLD);
+    closed.flush();
+    closed.close();
+
+    assertThatThrownBy(() -> closed.restore(snapshot)).hasMessageContaining("closed");
+    try (ReplicaRowStore store = open(state)) {
+      assertThat(store.get(KEY)).isEqualTo(OLD);
+    }
+  }
+
   /** The new files are there in part, with what names them among them if it were not the last. */
   @Test
   void a_store_whose_restore_broke_off_while_copying_is_empty_and_can_be_restored()
