@@ -22,6 +22,9 @@ record ClusterTemplate(Path directory, List<HostPort> addresses, List<String> ac
   /** The files of {@link Age#KILLED} that are in the tables of the rows. */
   static final int FILES_IN_ROWS = 50;
 
+  /** The files of {@link Age#OLD}. The log of {@link Age#KILLED} begins after a gap. */
+  static final int FILES_IN_OLD_COPY = 20;
+
   enum Age {
     /** Too old to catch up from the others' logs, and of an earlier term. */
     OLD,
@@ -43,7 +46,7 @@ record ClusterTemplate(Path directory, List<HostPort> addresses, List<String> ac
         cluster.start(server);
       }
       cluster.createFileSystem();
-      cluster.createFiles(20);
+      cluster.createFiles(FILES_IN_OLD_COPY);
       cluster.takeSnapshots();
       copies.save(cluster, Age.OLD);
 

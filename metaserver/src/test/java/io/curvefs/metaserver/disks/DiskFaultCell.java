@@ -244,11 +244,14 @@ record DiskFaultCell(Situation situation, StoredKind kind, DiskFault fault) {
   }
 
   /**
-   * Only a lost part of the log costs files, because the rows and the snapshot are separate copies.
+   * The rows and the snapshot are separate copies, so files are lost only with a part of the log,
+   * or if both copies are older than its first entry.
    */
   private int survivorsMin(SupervisedCluster cluster) {
-    if (kind.name().startsWith("LOG_")
-        || (kind == StoredKind.GROUP_DIRECTORY && fault == DiskFault.OLD_COPY)) {
+    if (kind == StoredKind.GROUP_DIRECTORY && fault == DiskFault.OLD_COPY) {
+      return ClusterTemplate.FILES_IN_OLD_COPY;
+    }
+    if (kind.name().startsWith("LOG_")) {
       return ClusterTemplate.FILES_IN_ROWS;
     }
     return cluster.acknowledged().size();
