@@ -1,8 +1,8 @@
 package io.curvefs.cli.inspect;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.inspect.UsageScan;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.posix.UsageByOwner;
 import io.curvefs.proto.UsageRecord;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -51,11 +51,11 @@ final class TreeUsage {
 
   /** A directory does not count itself. */
   private void add(UsageRecord record, boolean isOwn) {
-    bytes = UsageScan.saturatedAdd(bytes, record.getBytes());
+    bytes = UsageByOwner.saturatedAdd(bytes, record.getBytes());
     allocatedBytes += record.getAllocatedBytes();
     importedBytes += record.getImportedBytes();
     files += record.getFiles();
-    unreadBytes = UsageScan.saturatedAdd(unreadBytes, record.getUnreadBytes());
+    unreadBytes = UsageByOwner.saturatedAdd(unreadBytes, record.getUnreadBytes());
     unreadFiles += record.getUnreadFiles();
     directories += record.getDirectory() && !isOwn ? 1 : 0;
   }

@@ -4,8 +4,8 @@ import com.google.protobuf.ByteString;
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.terminal.TextTable;
-import io.curvefs.client.inspect.UsageScan;
 import io.curvefs.client.text.ByteSize;
+import io.curvefs.posix.UsageByOwner;
 import io.curvefs.proto.FindUploads;
 import io.curvefs.proto.PendingFile;
 import io.curvefs.proto.TreeRequest;
@@ -63,7 +63,7 @@ final class WritebackStatusCommand implements Callable<Integer> {
 
   private void add(PendingFile file) {
     files++;
-    bytes = UsageScan.saturatedAdd(bytes, file.getLength());
+    bytes = UsageByOwner.saturatedAdd(bytes, file.getLength());
     lost += file.getLost() ? 1 : 0;
     hosts.addAll(file.getHostsList());
     listed.add(file);

@@ -2,16 +2,19 @@ package io.curvefs.metaserver.service;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
+import com.google.protobuf.InvalidProtocolBufferException;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.posix.UsageByOwner;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ListDirectory;
 import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.SumUsage;
 import io.curvefs.runtime.time.WallClock;
 import java.util.HashMap;
 import java.util.Iterator;
@@ -84,6 +87,9 @@ final class DirectoryPageReader {
                     || !tryLease.getAsBoolean()));
     PageKey key =
         new PageKey(namespace.fileSystem(), list.getInode(), list.getAfter(), limit, !namesOnly);
+    if (list.hasSum()) {
+      return summed(scan(namespace, directory, key), list.getSum());
+    }
     if (Math.min(limit, directory.getEntries()) < CACHED_ENTRIES_MIN) {
       return scan(namespace, directory, key);
     }
@@ -99,6 +105,32 @@ final class DirectoryPageReader {
     long overhead = (reply.getEntriesCount() + 1L) * ENTRY_OVERHEAD_BYTES + key.after.size();
     put(key, new CachedPage(reply, appliedIndex, reply.getSerializedSize() + overhead));
     return reply;
+  }
+
+  /** Replaces files by their sums. The last entry stays, because the next page starts after it. */
+  private static ReadReply summed(ReadReply page, SumUsage rule) {
+    ReadReply.Builder reply = page.toBuilder().clearEntries();
+    UsageByOwner sums = new UsageByOwner(rule);
+    for (int i = 0; i < page.getEntriesCount(); i++) {
+      DirectoryEntry entry = page.getEntries(i);
+      Inode file = i < page.getEntriesCount() - 1 ? fileOf(entry) : null;
+      if (file != null && file.getNlink() == 1) {
+        sums.add(file);
+      } else {
+        reply.addEntries(entry);
+      }
+    }
+    return reply.addAllUsage(sums.records()).build();
+  }
+
+  private static @Nullable Inode fileOf(DirectoryEntry entry) {
+    try {
+      return entry.getInode().isEmpty() || entry.getDentry().getType() == FileType.DIRECTORY
+          ? null
+          : Inode.parseFrom(entry.getInode());
+    } catch (InvalidProtocolBufferException e) {
+      return null; // the client reports it
+    }
   }
 
   /**

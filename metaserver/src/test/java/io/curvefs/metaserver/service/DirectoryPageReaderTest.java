@@ -1,6 +1,7 @@
 package io.curvefs.metaserver.service;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.tuple;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCodeException;
@@ -13,6 +14,8 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ListDirectory;
 import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.proto.UsageRecord;
 import io.curvefs.runtime.time.WallClock;
 import java.nio.ByteBuffer;
 import java.time.Instant;
@@ -75,6 +78,45 @@ class DirectoryPageReaderTest {
     assertThat(read(256, false, true).getNamesOnly()).isFalse();
     now = now.plusSeconds(601);
     assertThat(read(256, true, true).getNamesOnly()).isFalse();
+  }
+
+  @Test
+  void a_summed_page_lists_only_what_the_client_must_follow_and_its_last_entry()
+      throws ErrorCodeException {
+    apply(1, 1);
+    WriteSet changes = new WriteSet(rows);
+    for (int child = 2; child < 302; child++) {
+      changes.put(
+          RowKeys.inode(1, child),
+          Inode.newBuilder()
+              .setType(FileType.REGULAR)
+              .setNlink(child == 100 ? 2 : 1)
+              .setUid(child < 10 ? 7 : 8)
+              .setLength(10)
+              .setAtime(Timestamp.newBuilder().setSeconds(child)));
+    }
+    changes.put(
+        RowKeys.dentry(1, 1, ByteString.copyFromUtf8("f101").toByteArray()),
+        Dentry.newBuilder().setChild(101).setType(FileType.DIRECTORY));
+    changes.delete(RowKeys.inode(1, 102)); // as if it were in another group
+    rows.write(changes);
+    ReadReply cached = read(300, false, false);
+    ListDirectory.Builder list = ListDirectory.newBuilder().setInode(1).setLimit(300);
+    list.getSumBuilder().setUnreadBefore(5);
+
+    ReadReply page = reader.read(new NamespaceRows(rows, 1), list.build(), () -> false);
+
+    assertThat(page.getEntriesList())
+        .extracting(entry -> entry.getName().toStringUtf8())
+        .containsExactly("f100", "f101", "f102", "f99");
+    assertThat(page.getUsageList())
+        .extracting(
+            UsageRecord::getUid,
+            UsageRecord::getFiles,
+            UsageRecord::getBytes,
+            UsageRecord::getUnreadFiles)
+        .containsExactlyInAnyOrder(tuple(7, 8L, 80L, 3L), tuple(8, 288L, 2880L, 0L));
+    assertThat(read(300, false, false)).isSameAs(cached);
   }
 
   @Test

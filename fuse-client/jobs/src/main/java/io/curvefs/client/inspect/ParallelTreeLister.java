@@ -17,6 +17,8 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.ListDirectory;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.SumUsage;
+import io.curvefs.proto.UsageRecord;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -24,6 +26,7 @@ import java.util.Collections;
 import java.util.Deque;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Lists all directories of a tree, several in parallel. Not a snapshot: an entry that is moved
@@ -65,6 +68,17 @@ public final class ParallelTreeLister<T> {
     default boolean includes(InodeId directory, ByteString name) {
       return true;
     }
+
+    /**
+     * Returns how the metaservers may add up files, or null if the visitor needs each one. The
+     * other methods do not see such files.
+     */
+    default @Nullable SumUsage sumRule() {
+      return null;
+    }
+
+    /** Receives the sum of some files of one owner. */
+    default void summed(T parent, UsageRecord sum) throws IOException {}
 
     /** Receives the entries of a page, just before {@link #files} receives their inodes. */
     default void listed(List<DirectoryEntry> entries) {}
@@ -118,12 +132,13 @@ public final class ParallelTreeLister<T> {
   }
 
   private ReadRequest.Builder request(Cursor<Directory<T>> page) {
-    return ReadRequest.newBuilder()
-        .setListDirectory(
-            ListDirectory.newBuilder()
-                .setInode(page.directory().id.value())
-                .setAfter(page.after())
-                .setLimit(NAMES_PER_PAGE));
+    ListDirectory.Builder list =
+        ListDirectory.newBuilder()
+            .setInode(page.directory().id.value())
+            .setAfter(page.after())
+            .setLimit(NAMES_PER_PAGE);
+    SumUsage rule = visitor.sumRule();
+    return ReadRequest.newBuilder().setListDirectory(rule == null ? list : list.setSum(rule));
   }
 
   private ReadReply await(PendingPage<T> asked) throws IOException {
@@ -138,7 +153,7 @@ public final class ParallelTreeLister<T> {
   }
 
   /** Processes a response, and returns its number of entries. */
-  private int processPage(PagedTreeWalker<Directory<T>> walker, PendingPage<T> asked)
+  private long processPage(PagedTreeWalker<Directory<T>> walker, PendingPage<T> asked)
       throws IOException {
     ReadReply reply;
     try {
@@ -178,6 +193,11 @@ public final class ParallelTreeLister<T> {
     files.removeIf(file -> file.getNlink() > 1 && !linked.add(file.getId()));
     visitor.listed(entries);
     visitor.files(handle, files);
-    return reply.getEntriesCount();
+    long names = reply.getEntriesCount();
+    for (UsageRecord sum : reply.getUsageList()) {
+      visitor.summed(handle, sum);
+      names += sum.getFiles();
+    }
+    return names;
   }
 }

@@ -8,20 +8,20 @@ import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.posix.AccessTimes;
+import io.curvefs.posix.UsageByOwner;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.SumUsage;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.UsageRecord;
-import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
-import java.util.ArrayList;
-import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Measures the part of a tree that du(1) could for a caller. It reports each directory, and each
@@ -54,16 +54,6 @@ public record UsageScan(
         : now.getSeconds() - Integer.toUnsignedLong(unreadSeconds);
   }
 
-  /** Reads of snapshots are not recorded, so their files never count. */
-  private boolean isUnread(Inode file) {
-    return file.getMtime().getSeconds() < unreadBefore
-        && !file.getExtras().hasSnapshot()
-        && AccessTimes.shown(file, reads.fileSystem().getReadsTrackedSince())
-                .getAtime()
-                .getSeconds()
-            < unreadBefore;
-  }
-
   /** Measures a directory or a single file. */
   public void run(Inode top, TaskProgressListener progress, JobReservation reservation)
       throws IOException {
@@ -73,13 +63,6 @@ public record UsageScan(
     } else {
       files(ByteString.EMPTY, List.of(top));
     }
-  }
-
-  /**
-   * Adds with saturation, because the lengths of a few hundred sparse files can overflow a long.
-   */
-  public static long saturatedAdd(long one, long other) {
-    return one + other < 0 ? Long.MAX_VALUE : one + other;
   }
 
   @Override
@@ -106,26 +89,37 @@ public record UsageScan(
     return UsageRecord.newBuilder().setPath(path).setUid(uid);
   }
 
+  private SumUsage rule() {
+    return SumUsage.newBuilder()
+        .setUnreadBefore(unreadBefore)
+        .setReadsTrackedSince(reads.fileSystem().getReadsTrackedSince())
+        .build();
+  }
+
+  /** A mount point is known only by its name, and imported data only by a file's chunks. */
+  @Override
+  public @Nullable SumUsage sumRule() {
+    return caller.mountPoints().isEmpty() && !hasSources() ? rule() : null;
+  }
+
+  private boolean hasSources() {
+    return reads.fileSystem().getSourcesCount() > 0;
+  }
+
+  @Override
+  public void summed(ByteString path, UsageRecord sum) throws IOException {
+    records.visit(sum.toBuilder().setPath(path).build());
+  }
+
   @Override
   public void files(ByteString path, List<Inode> files) throws IOException {
-    Map<Integer, UsageRecord.Builder> byOwner = new HashMap<>();
-    for (Inode file : files) {
-      UsageRecord.Builder sum = byOwner.computeIfAbsent(file.getUid(), uid -> record(path, uid));
-      sum.setFiles(sum.getFiles() + 1);
-      if (file.getType() == FileType.REGULAR) {
-        sum.setBytes(saturatedAdd(sum.getBytes(), PendingWrites.visibleLength(file)));
-        sum.setAllocatedBytes(sum.getAllocatedBytes() + file.getAllocated());
-        if (isUnread(file)) {
-          sum.setUnreadFiles(sum.getUnreadFiles() + 1);
-          sum.setUnreadBytes(saturatedAdd(sum.getUnreadBytes(), PendingWrites.visibleLength(file)));
-        }
-      }
+    UsageByOwner sums = new UsageByOwner(rule());
+    files.forEach(sums::add);
+    if (hasSources()) {
+      addImported(files, sums);
     }
-    if (reads.fileSystem().getSourcesCount() > 0) {
-      addImported(files, byOwner);
-    }
-    for (UsageRecord.Builder sum : byOwner.values()) {
-      records.visit(sum.build());
+    for (UsageRecord sum : sums.records()) {
+      summed(path, sum);
     }
   }
 
@@ -133,29 +127,24 @@ public record UsageScan(
    * Reads the chunks of all files but unchanged imports, because any file can be a clone of one.
    * Only a caller who may read a file learns where its data is.
    */
-  private void addImported(List<Inode> files, Map<Integer, UsageRecord.Builder> byOwner)
-      throws IOException {
-    List<Inode> others = new ArrayList<>();
-    Map<Long, UsageRecord.Builder> byFile = new HashMap<>();
+  private void addImported(List<Inode> files, UsageByOwner sums) throws IOException {
+    Map<Long, Inode> others = new LinkedHashMap<>();
     for (Inode file : files) {
       if (!caller.may(file, JobCaller.READ)) {
         continue;
       }
-      UsageRecord.Builder sum = Objects.requireNonNull(byOwner.get(file.getUid()));
       ImportRecord record = file.getExtras().getImported();
       if (file.getExtras().hasImported() && !record.getModified() && !record.getMaterialized()) {
-        sum.setImportedBytes(sum.getImportedBytes() + file.getLength());
+        sums.addImported(file, file.getLength());
       } else if (file.getType() == FileType.REGULAR && file.getAllocated() > 0) {
-        others.add(file);
-        byFile.put(file.getId(), sum);
+        others.put(file.getId(), file);
       }
     }
     reads.chunks(
-        others,
+        List.copyOf(others.values()),
         (file, chunk) -> {
-          UsageRecord.Builder sum = Objects.requireNonNull(byFile.get(file.value()));
           for (SourceObjectRange range : SourceObjectRange.of(chunk.getIndex(), chunk.getChunk())) {
-            sum.setImportedBytes(sum.getImportedBytes() + range.length());
+            sums.addImported(Objects.requireNonNull(others.get(file.value())), range.length());
           }
         });
   }
