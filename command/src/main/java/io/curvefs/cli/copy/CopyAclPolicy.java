@@ -28,7 +28,7 @@ final class CopyAclPolicy {
   }
 
   static boolean isRoot(CopyEntry entry) {
-    return ROOT_PATHS.contains(entry.getPath().toStringUtf8());
+    return entry.getPath().size() <= 2 && ROOT_PATHS.contains(entry.getPath().toStringUtf8());
   }
 
   /**

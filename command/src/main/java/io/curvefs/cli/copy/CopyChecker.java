@@ -127,7 +127,7 @@ final class CopyChecker {
             }
           }
         };
-    new ExtraEntries(sourceDirectory, destination, filter, visitor).walk();
+    new ExtraEntries(sourceDirectory, destination, filter, visitor).walk(EntrySelection.ALL);
   }
 
   CheckResult result() {

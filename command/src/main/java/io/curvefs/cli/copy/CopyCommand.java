@@ -16,6 +16,8 @@ import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
 import java.io.InputStream;
+import java.nio.file.DirectoryIteratorException;
+import java.nio.file.DirectoryStream;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -208,22 +210,38 @@ public final class CopyCommand implements Callable<Integer> {
   private int copyDirectory(Path root, ImportFilter filter, Path target, CopyReport report)
       throws IOException {
     Path earlier = Files.exists(target) ? target : null;
+    TreeComparison comparison = new TreeComparison(report);
+    if (!overwrite && hasEntries(target)) {
+      comparison.run(root, target, filter, aclPolicy(target), delete, threads);
+    }
     if (delete && earlier != null) {
-      new ExtraEntryRemover(root, filter, report, dryRun).run(target);
+      new ExtraEntryRemover(root, filter, comparison, report, dryRun).run(target);
     }
     ReplacementRule rule =
         overwrite
             ? ReplacementRule.ALL
             : replaceNewer ? ReplacementRule.DIFFERENT : ReplacementRule.OUTDATED;
+    CopyEntryScanner scanner = new CopyEntryScanner(root, earlier, filter, comparison.changed());
     if (!dryRun) {
-      CopyEntryScanner scanner = new CopyEntryScanner(root, earlier, filter);
       return copy(new DirectorySource(scanner, rule, true, threads), target, report);
     }
-    try (CopyEntryScanner scanner = new CopyEntryScanner(root, earlier, filter)) {
+    try (scanner) {
       new CopyPreview(rule, delete, report).run(scanner);
     }
     report.copied(true);
     return report.hasSkipped() ? 1 : 0;
+  }
+
+  private static boolean hasEntries(Path directory) {
+    try (DirectoryStream<Path> entries = Files.newDirectoryStream(directory)) {
+      return entries.iterator().hasNext();
+    } catch (IOException | DirectoryIteratorException e) {
+      return false; // the copy reports it, if it matters
+    }
+  }
+
+  private CopyAclPolicy aclPolicy(Path target) throws IOException {
+    return new CopyAclPolicy(new LocalXattrs(target).withAcls(LocalInodes.read(target)), exactAcls);
   }
 
   private CopySource openArchive() throws IOException {
@@ -262,9 +280,7 @@ public final class CopyCommand implements Callable<Integer> {
       Inode before = new LocalXattrs(target).withAcls(LocalInodes.read(target));
       CopyAclPolicy acls = new CopyAclPolicy(before, exactAcls);
       CopySender sender = new CopySender(entries, job, acls);
-      Thread thread = new Thread(sender, "copy-sender");
-      thread.setDaemon(true); // it may be waiting for its source when the job fails
-      thread.start();
+      sender.start();
       TreeStatus last = report.await(job);
       Throwable failure = sender.failure();
       entries.notes().forEach(report::warn);
@@ -306,14 +322,13 @@ public final class CopyCommand implements Callable<Integer> {
           FileNameCodec.of(destination)
               + " does not exist: --check only compares, so copy without it first");
     }
-    CopyAclPolicy acls =
-        new CopyAclPolicy(new LocalXattrs(target).withAcls(LocalInodes.read(target)), exactAcls);
+    CopyAclPolicy acls = aclPolicy(target);
     boolean comparesOwners = ProcessStatus.mayChangeOwners();
     try (CopySource entries =
         root == null
             ? openArchive()
             : new DirectorySource(
-                new CopyEntryScanner(root, null, filter),
+                new CopyEntryScanner(root, null, filter, EntrySelection.ALL),
                 ReplacementRule.ALL,
                 !trustTimes,
                 threads)) {

@@ -21,14 +21,15 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Objects;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Turns a local tree into the entries of a copy, each directory before its entries, and recognizes
- * hard links. A directory that the filter does not accept appears only if an entry below it does.
- * Not thread-safe.
+ * Turns the selected part of a local tree into the entries of a copy, each directory before its
+ * entries, and recognizes hard links. A directory that the filter does not accept appears only if
+ * an entry below it does. Not thread-safe.
  */
 final class CopyEntryScanner implements Closeable {
   /** Limits the files with further links still to come; about 200 MiB. */
@@ -37,12 +38,16 @@ final class CopyEntryScanner implements Closeable {
   /** The kernel would drop more listed entries before the scan reaches them. */
   private static final int LISTED_ENTRIES_MAX = 10_000;
 
+  /** So many lookups cost less than a listing. */
+  private static final int LOOKUPS_MAX = 32;
+
   /**
    * An entry of the tree.
    *
    * @param copy where an earlier copy may be; null if there is certainly none
+   * @param below what to visit in a directory
    */
-  record Found(CopyEntry entry, Path path, @Nullable Path copy) {
+  record Found(CopyEntry entry, Path path, @Nullable Path copy, EntrySelection below) {
     /** Reads what the destination has under this name; null if nothing can be found there. */
     @Nullable Inode existing() {
       try {
@@ -71,13 +76,17 @@ final class CopyEntryScanner implements Closeable {
    *
    * @param copy the root of an earlier copy, if any
    */
-  CopyEntryScanner(Path root, @Nullable Path copy, ImportFilter filter) throws IOException {
+  CopyEntryScanner(Path root, @Nullable Path copy, ImportFilter filter, EntrySelection selected)
+      throws IOException {
     this.filter = filter;
     this.isImported = copy == null ? file -> false : ImportedDataXattrs.importedFilesIn(copy);
     Found top =
-        new Found(CopyEntry.newBuilder().setInode(LocalInodes.read(root)).build(), root, copy);
+        new Found(
+            CopyEntry.newBuilder().setInode(LocalInodes.read(root)).build(), root, copy, selected);
     queued.add(top);
-    enter(top);
+    if (selected.exceeds(0)) {
+      enter(top);
+    }
   }
 
   /** Whether a file of the earlier copy reads from an import source. Thread-safe. */
@@ -110,7 +119,7 @@ final class CopyEntryScanner implements Closeable {
    */
   private void enter(Found directory) throws IOException {
     walker.enter(directory.path(), directory);
-    if (directory.copy() == null) {
+    if (directory.copy() == null || !directory.below().exceeds(LOOKUPS_MAX)) {
       return;
     }
     try (Stream<Path> entries = Files.list(directory.copy())) {
@@ -120,10 +129,14 @@ final class CopyEntryScanner implements Closeable {
     }
   }
 
-  private void accept(Found found) {
+  private void releaseWithheld() {
     queued.addAll(withheld);
     withheld.clear();
-    queued.add(found);
+  }
+
+  /** Whether a filter accepts a file, or may accept a directory or something below it. */
+  static boolean isIncluded(ImportFilter filter, String path, boolean isDirectory) {
+    return isDirectory ? !filter.excludesAllBelow(path + "/") : filter.accepts(path);
   }
 
   /** Whether a file's lost data was given up, which a mount shows only by its name and an error. */
@@ -141,6 +154,10 @@ final class CopyEntryScanner implements Closeable {
 
   private void visit(Found parent, Path path) {
     Path name = path.getFileName();
+    EntrySelection below = parent.below().below(FileNameCodec.of(name));
+    if (below == null && withheld.isEmpty()) { // otherwise the entry may release its directories
+      return;
+    }
     ByteString prefix = parent.entry().getPath();
     String relative = (prefix.isEmpty() ? "" : "/") + FileNameCodec.of(name);
     CopyEntry.Builder entry =
@@ -149,7 +166,11 @@ final class CopyEntryScanner implements Closeable {
     String text = FileNameCodec.of(entry.getPath());
     try {
       FileStatus status = FileStatus.of(path);
-      if (status.isDirectory() ? filter.excludesAllBelow(text + "/") : !filter.accepts(text)) {
+      if (!isIncluded(filter, text, status.isDirectory())) {
+        return;
+      }
+      if (below == null && (!status.isDirectory() || filter.accepts(text + "/"))) {
+        releaseWithheld();
         return;
       }
       entry.setInode(LocalInodes.of(path, status));
@@ -160,14 +181,17 @@ final class CopyEntryScanner implements Closeable {
         if (status.links() > 1) {
           trackLink(status, entry);
         }
-        accept(new Found(entry.build(), path, copy));
+        releaseWithheld();
+        queued.add(new Found(entry.build(), path, copy, EntrySelection.ALL));
         return;
       }
-      Found directory = new Found(entry.build(), path, copy);
+      below = Objects.requireNonNullElseGet(below, EntrySelection::new);
+      Found directory = new Found(entry.build(), path, copy, below);
       boolean hasCopy = copy != null && Files.isDirectory(copy, LinkOption.NOFOLLOW_LINKS);
-      enter(hasCopy ? directory : new Found(directory.entry(), path, null));
+      enter(hasCopy ? directory : new Found(directory.entry(), path, null, below));
       if (filter.accepts(text + "/")) {
-        accept(directory);
+        releaseWithheld();
+        queued.add(directory);
       } else {
         withheld.add(directory);
       }
@@ -186,7 +210,11 @@ final class CopyEntryScanner implements Closeable {
   }
 
   private static Found failed(CopyEntry.Builder entry, Path path, IOException failure) {
-    return new Found(entry.setProblem(NioExceptionMessages.reason(failure)).build(), path, null);
+    return new Found(
+        entry.setProblem(NioExceptionMessages.reason(failure)).build(),
+        path,
+        null,
+        EntrySelection.ALL);
   }
 
   private void trackLink(FileStatus status, CopyEntry.Builder entry) {

@@ -49,7 +49,7 @@ record CopyPreview(ReplacementRule rule, boolean removesExtras, CopyReport repor
       if (rule == ReplacementRule.ALL || !isUnchanged) {
         report.wouldCopy("update", path, entry);
       } else {
-        report.wouldKeep();
+        report.unchanged(1);
       }
     }
   }

@@ -74,8 +74,12 @@ final class CopyReport extends JobReport {
     preview(action, path);
   }
 
-  void wouldKeep() {
-    add(CopyJob.UNCHANGED, 1);
+  void unchanged(long entries) {
+    add(CopyJob.UNCHANGED, entries);
+  }
+
+  void comparing(long unchanged) {
+    progress.show("comparing: " + unchanged + " unchanged");
   }
 
   private void preview(String action, String path) {

@@ -11,10 +11,10 @@ import java.io.OutputStream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Streams a source to a copy job, on a thread of its own. If the source fails, the input ends in an
+ * Streams a source to a job, on a thread of its own. If the source fails, the input ends in an
  * orderly way, so that the job still creates the files that were complete.
  */
-final class CopySender implements Runnable {
+final class CopySender {
   private static final int MESSAGE_BYTES = 64 << 10;
 
   private final CopySource source;
@@ -53,8 +53,13 @@ final class CopySender implements Runnable {
     return failure;
   }
 
-  @Override
-  public void run() {
+  void start() {
+    Thread thread = new Thread(this::run, "copy-sender");
+    thread.setDaemon(true); // it may be waiting for its source when the job fails
+    thread.start();
+  }
+
+  private void run() {
     try (source) {
       for (CopyEntry entry = source.next(); entry != null; entry = source.next()) {
         sendEntry(entry);
@@ -90,9 +95,17 @@ final class CopySender implements Runnable {
     if (CopyAclPolicy.isRoot(entry)) {
       root = entry.getInode();
     }
-    Inode inode = CopyPermissions.withoutAcls(entry.getInode());
+    Inode source = entry.getInode();
+    if (!acls.inherits()
+        && source.hasExtras()
+        && !CopyPermissions.hasAcls(source)
+        && entry.getOmitted().isEmpty()) {
+      out.entry(entry); // most entries, which are not worth three copies
+      return;
+    }
+    Inode inode = CopyPermissions.withoutAcls(source);
     if (!acls.inherits()) {
-      inode = inode.toBuilder().setExtras(entry.getInode().getExtras()).build();
+      inode = inode.toBuilder().setExtras(source.getExtras()).build();
     }
     out.entry(entry.toBuilder().setInode(inode).clearOmitted().build());
   }

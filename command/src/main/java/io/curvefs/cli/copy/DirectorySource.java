@@ -24,9 +24,6 @@ final class DirectorySource implements CopySource {
   private static final int SMALL_FILE_BYTES = CopyStreamWriter.SEGMENT_BYTES_MAX;
   private static final int READ_AHEAD_ENTRIES = 64;
 
-  /** The start of 1981. Tools that fix times use the epoch of Unix, or that of zip in 1980. */
-  private static final long REAL_MTIME_SECONDS_MIN = 347_155_200;
-
   /** An entry, with its data if it is a small file. */
   @SuppressWarnings("ArrayRecordComponent") // never compared or shared
   private record Prepared(CopyEntry entry, Path path, byte @Nullable [] data) {}
@@ -112,7 +109,7 @@ final class DirectorySource implements CopySource {
   static boolean isUnchanged(
       CopyEntry entry, Inode found, @Nullable Path copy, CopyEntryScanner scanner) {
     Inode source = entry.getInode();
-    if (copy == null || source.getMtime().getSeconds() < REAL_MTIME_SECONDS_MIN) {
+    if (copy == null || !CopyRules.hasRealTime(source)) {
       return false;
     }
     try {

@@ -65,9 +65,13 @@ final class ExtraEntries {
     this.mountPoints = Set.copyOf(MountTable.below(destination));
   }
 
-  void walk() throws IOException {
+  /** Examines only the selected entries. */
+  void walk(EntrySelection selected) throws IOException {
+    if (!selected.exceeds(0)) {
+      return;
+    }
     try (DirectoryStream<Path> top = Files.newDirectoryStream(destination)) {
-      visitEntries((SecureDirectoryStream<Path>) top, Path.of(""), false);
+      visitEntries((SecureDirectoryStream<Path>) top, Path.of(""), selected, false);
     }
   }
 
@@ -77,15 +81,19 @@ final class ExtraEntries {
    * @param isExtra whether the source lacks the directory
    */
   @CanIgnoreReturnValue
-  private boolean visitEntries(SecureDirectoryStream<Path> directory, Path path, boolean isExtra)
+  private boolean visitEntries(
+      SecureDirectoryStream<Path> directory, Path path, EntrySelection selected, boolean isExtra)
       throws IOException {
     boolean isEmpty = true;
     boolean hasOnlyFiles = !isExtra && hasNoSubdirectories(path);
     try {
       for (Path entry : directory) {
         Path name = entry.getFileName();
-        boolean stays = hasOnlyFiles && isFileInSource(path.resolve(name));
-        isEmpty &= !stays && visit(directory, name, path.resolve(name), isExtra);
+        EntrySelection below = selected.below(FileNameCodec.of(name));
+        isEmpty &=
+            below != null
+                && !(hasOnlyFiles && isFileInSource(path.resolve(name)))
+                && visit(directory, name, path.resolve(name), below, isExtra);
       }
       return isEmpty;
     } catch (DirectoryIteratorException e) {
@@ -113,7 +121,11 @@ final class ExtraEntries {
 
   /** Returns whether the entry is gone. */
   private boolean visit(
-      SecureDirectoryStream<Path> parent, Path name, Path path, boolean isParentExtra)
+      SecureDirectoryStream<Path> parent,
+      Path name,
+      Path path,
+      EntrySelection selected,
+      boolean isParentExtra)
       throws IOException {
     String text = FileNameCodec.of(path);
     boolean isExtra;
@@ -151,7 +163,7 @@ final class ExtraEntries {
     }
     boolean isEmpty;
     try (SecureDirectoryStream<Path> opened = directory) {
-      isEmpty = visitEntries(opened, path, isExtra);
+      isEmpty = visitEntries(opened, path, selected, isExtra);
     }
     return isExtra
         && isEmpty

@@ -24,16 +24,23 @@ final class ExtraEntryRemover implements ExtraEntries.Visitor {
   private final Path source;
   private final FileStatus sourceAtStart;
   private final ImportFilter filter;
+  private final TreeComparison comparison;
   private final CopyReport report;
   private final boolean isDryRun;
   private boolean isSourceListed;
 
   /** The source is a real path. */
-  ExtraEntryRemover(Path source, ImportFilter filter, CopyReport report, boolean isDryRun)
+  ExtraEntryRemover(
+      Path source,
+      ImportFilter filter,
+      TreeComparison comparison,
+      CopyReport report,
+      boolean isDryRun)
       throws IOException {
     this.source = source;
     this.sourceAtStart = FileStatus.of(source);
     this.filter = filter;
+    this.comparison = comparison;
     this.report = report;
     this.isDryRun = isDryRun;
   }
@@ -51,7 +58,7 @@ final class ExtraEntryRemover implements ExtraEntries.Visitor {
       }
     }
     requireSeparate(destination);
-    new ExtraEntries(source, destination, filter, this).walk();
+    new ExtraEntries(source, destination, filter, this).walk(comparison.extra());
   }
 
   /** The two trees may be reached through different mounts of one file system. */
@@ -98,9 +105,13 @@ final class ExtraEntryRemover implements ExtraEntries.Visitor {
     return false;
   }
 
-  /** An entry that seems to be deleted may have been moved to a directory that cannot be read. */
+  /**
+   * An entry that seems to be deleted may have been moved to a directory that cannot be read. What
+   * the comparison could not read is among its changes.
+   */
   private void requireListable() throws IOException {
-    try (CopyEntryScanner scanner = new CopyEntryScanner(source, null, filter)) {
+    try (CopyEntryScanner scanner =
+        new CopyEntryScanner(source, null, filter, comparison.changed())) {
       for (var found = scanner.next(); found != null; found = scanner.next()) {
         String problem = found.entry().getProblem();
         if (!problem.isEmpty() && !Files.notExists(found.path(), LinkOption.NOFOLLOW_LINKS)) {

@@ -23,6 +23,11 @@ final class LocalInodes {
 
   /** Converts a status, and reads the target if it is that of a symbolic link. */
   static Inode of(Path path, FileStatus status) throws IOException {
+    return compared(path, status).setAtime(WallClock.of(status.accessed())).build();
+  }
+
+  /** Like {@link #of}, but only the fields that tell whether a copy is current. */
+  static Inode.Builder compared(Path path, FileStatus status) throws IOException {
     Inode.Builder inode =
         Inode.newBuilder()
             .setType(status.type())
@@ -30,7 +35,6 @@ final class LocalInodes {
             .setNlink(status.links())
             .setUid(status.uid())
             .setGid(status.gid())
-            .setAtime(WallClock.of(status.accessed()))
             .setMtime(WallClock.of(status.modified()));
     if (status.isRegular()) {
       inode.setLength(status.bytes());
@@ -41,7 +45,7 @@ final class LocalInodes {
         || status.type() == FileType.BLOCK_DEVICE) {
       inode.setRdev((int) status.rdev());
     }
-    return inode.build();
+    return inode;
   }
 
   /** A {@link Path} would lose repeated and trailing slashes. */

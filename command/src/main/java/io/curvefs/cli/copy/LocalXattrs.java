@@ -18,11 +18,17 @@ import java.util.function.ToLongFunction;
 import org.jspecify.annotations.Nullable;
 
 /** Reads the extended attributes of a local file. Does not follow a symbolic link. */
-record LocalXattrs(Path path) implements XattrSource {
+final class LocalXattrs implements XattrSource {
   private static final int USUAL_BYTES = 512;
 
   /** The maximum size of a value, and of the list of names; see xattr(7). */
   private static final int BYTES_MAX = 64 << 10;
+
+  private final byte[] path;
+
+  LocalXattrs(Path path) {
+    this.path = FileNameCodec.cString(path);
+  }
 
   @Override
   public ByteString acl(String kind) throws IOException {
@@ -32,10 +38,12 @@ record LocalXattrs(Path path) implements XattrSource {
 
   @Override
   public List<Xattr> userXattrs() throws IOException {
-    ByteString names =
-        read(into -> LibC.INSTANCE.llistxattr(FileNameCodec.cString(path), into, into.length));
+    ByteString names = read(into -> LibC.INSTANCE.llistxattr(path, into, into.length));
+    if (names == null || names.isEmpty()) {
+      return List.of();
+    }
     List<Xattr> xattrs = new ArrayList<>();
-    for (String text : (names == null ? "" : names.toString(ISO_8859_1)).split("\0", -1)) {
+    for (String text : names.toString(ISO_8859_1).split("\0", -1)) {
       ByteString name = ByteString.copyFrom(text, ISO_8859_1);
       ByteString value = text.startsWith(CopyRules.XATTR_PREFIX) ? get(name) : null;
       if (value != null) {
@@ -47,16 +55,14 @@ record LocalXattrs(Path path) implements XattrSource {
 
   boolean supportsAcls() {
     byte[] name = FileNameCodec.bytes(ACL_PREFIX + "access\0");
-    return LibC.INSTANCE.lgetxattr(FileNameCodec.cString(path), name, new byte[0], 0) >= 0
+    return LibC.INSTANCE.lgetxattr(path, name, new byte[0], 0) >= 0
         || Errno.last() != Errno.EOPNOTSUPP;
   }
 
   /** Returns null if the file has no such attribute. */
   @Nullable ByteString get(ByteString name) throws IOException {
     byte[] terminated = Arrays.copyOf(name.toByteArray(), name.size() + 1);
-    return read(
-        into ->
-            LibC.INSTANCE.lgetxattr(FileNameCodec.cString(path), terminated, into, into.length));
+    return read(into -> LibC.INSTANCE.lgetxattr(path, terminated, into, into.length));
   }
 
   private static @Nullable ByteString read(ToLongFunction<byte[]> call) throws IOException {

@@ -39,11 +39,17 @@ interface XattrSource {
     if (entry.hasHardLink() || !entry.getProblem().isEmpty()) {
       return entry;
     }
-    Inode inode = entry.getInode();
-    CopyEntry.Builder result = entry.toBuilder();
+    return complete(entry.toBuilder(), entry.getInode());
+  }
+
+  /** Like {@link #addTo}, for an entry that is neither a hard link nor a problem. */
+  default CopyEntry complete(CopyEntry.Builder result, Inode inode) {
     try {
       if (inode.getType() == FileType.REGULAR || inode.getType() == FileType.DIRECTORY) {
-        CopyRules.requireValidXattrs(result.addAllXattrs(userXattrs()).build());
+        List<Xattr> xattrs = userXattrs();
+        if (!xattrs.isEmpty()) {
+          CopyRules.requireValidXattrs(result.setInode(inode).addAllXattrs(xattrs).build());
+        }
       }
     } catch (IOException e) {
       result.clearXattrs().setOmitted("its extended attributes: " + e.getMessage());
@@ -53,6 +59,7 @@ interface XattrSource {
     } catch (IOException e) {
       result
           .setOmitted("its ACL, so only its owner has access: " + e.getMessage())
+          .setInode(inode)
           .getInodeBuilder()
           .setMode(inode.getMode() & CopyPermissions.OWNER_BITS)
           .setExtras(InodeExtras.getDefaultInstance());

@@ -15,6 +15,7 @@ import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.EnumMap;
 import java.util.List;
@@ -137,19 +138,98 @@ class CopyTest {
     }
   }
 
+  private static double walkingCalls() {
+    return mount.counted(
+        name -> name.matches("curvefs.fuse.operations\\{operation=(lookup|getattr|readdir).*"));
+  }
+
   @Test
-  void a_pass_costs_an_unchanged_file_at_most_one_lookup() {
-    Shell.bash(local, "mkdir -p src/d; for i in {1..300}; do echo $i > src/d/$i; done");
-    copy(local.resolve("src"), mount.path("pass")).ok();
-    double calls = mount.counted(name -> name.startsWith("curvefs.fuse.operations{"));
+  void a_pass_reads_the_destination_once_in_pages_and_visits_only_what_differs() {
+    Shell.bash(local, "mkdir a b c; touch {a,b}/{1..1500} b/$'\\xff' c/1; ln -s 1 a/link");
+    Shell.bash(local, "touch -d 2020-01-01 a/700");
+    Path copy = mount.path("pass");
+    copy(local, copy).ok();
+    double calls = walkingCalls();
     double requests = mount.counted(Mount.METADATA);
 
-    assertThat(copy("--delete", local.resolve("src"), mount.path("pass")).ok().out())
-        .contains("300 unchanged");
+    assertThat(copy("--delete", local, copy).ok().out()).contains("3003 unchanged");
 
-    assertThat(mount.counted(name -> name.startsWith("curvefs.fuse.operations{")) - calls)
-        .isLessThan(300 + 150);
-    assertThat(mount.counted(Mount.METADATA) - requests).isLessThan(50);
+    assertThat(walkingCalls() - calls).isLessThan(15);
+    int pages = 1 + 2 + 2 + 1;
+    assertThat(mount.counted(Mount.METADATA) - requests).isBetween(1.0 * pages, 2.0 * pages - 1);
+
+    Shell.bash(local, "echo new | tee a/700 b/new; rm c/1");
+    assertThat(copy("--delete", local, copy).ok().out()).contains("3001 unchanged; 1 removed");
+
+    assertThat(walkingCalls() - calls).isLessThan(65);
+    assertThat(mount.counted(Mount.METADATA) - requests).isLessThan(75);
+    assertThat(describe(copy)).isEqualTo(describe(local));
+  }
+
+  @Test
+  void a_pass_does_not_visit_the_files_whose_owner_the_user_cannot_preserve() {
+    Shell.bash(local, "mkdir d; touch d/{1..300}; chmod 755 .; chown -R 5:6 d");
+    String pass =
+        "setpriv --bounding-set=-all --inh-caps=-all %s copy --delete . %s"
+            .formatted(Checkout.CURVEFS, mount.path("unowned"));
+    Shell.bash(local, pass);
+    double calls = walkingCalls();
+
+    assertThat(Shell.bash(local, pass)).contains("300 unchanged");
+
+    assertThat(walkingCalls() - calls).isLessThan(15);
+  }
+
+  @Test
+  void a_pass_finds_each_kind_of_change_among_unchanged_entries_of_any_page() {
+    Shell.bash(
+        local,
+        """
+        mkdir -p many deep/{mode,time,attribute,acl}/below; touch many/{1000..2200}
+        for f in mode owner acl attribute first; do echo $f > deep/$f.file; done; ln -s a deep/link
+        """);
+    Path copy = mount.path("kinds");
+    copy(local, copy).ok();
+    Shell.bash(
+        copy,
+        "touch many/{0,2023x,2024x,z} many/1700.{1..1100}; touch -r %s/many many".formatted(local));
+    Shell.bash(
+        local,
+        """
+        cd deep; chmod 700 mode mode.file; chown 5:6 owner.file; touch -d 2001-01-01 time
+        setfacl -m u:7:rx acl acl.file; setfattr -n user.a -v 1 attribute attribute.file
+        ln first.file mode/below/second; ln -s b new; touch -h -r link new; mv new link
+        cd ../many; rm 1000 2023 2024 2200; chmod 600 1001 2026 2027 2199
+        """);
+
+    assertThat(copy("--delete", local, copy).ok().out()).contains("1202 unchanged; 1108 removed");
+
+    assertThat(describe(copy)).isEqualTo(describe(local));
+    copy("--check", local, copy).ok();
+  }
+
+  @Test
+  void a_pass_updates_a_filtered_directory_only_if_it_holds_an_accepted_file() {
+    Shell.bash(local, "mkdir -p with/sub without; touch with/sub/1.jpg without/1.txt");
+    Path copy = mount.path("withheld");
+    copy(local, copy).ok();
+    Shell.bash(local, "chmod 700 with without");
+
+    assertThat(copy("--include=*.jpg", local, copy).ok().out()).contains("; 1 unchanged");
+
+    assertThat(Shell.bash(copy, "stat -c %a with without").lines()).containsExactly("700", "755");
+  }
+
+  @Test
+  void a_pass_sees_what_a_job_has_written_to_a_file_that_is_still_open() throws IOException {
+    Shell.bash(local, "echo old > log; touch -d 2020-01-01 log");
+    Path copy = mount.path("open");
+    copy(local, copy).ok();
+
+    try (OutputStream log = Files.newOutputStream(copy.resolve("log"), StandardOpenOption.WRITE)) {
+      log.write('n');
+      assertThat(copy(local, copy).err()).contains("log: the destination's is newer");
+    }
   }
 
   @ParameterizedTest

@@ -68,6 +68,7 @@ public final class TreeProtocol {
   /** Whether a job changes nothing. Its request must be shorter than 128 bytes. */
   public static boolean isReadOnly(TreeRequest request) {
     return request.hasDiffSnapshot()
+        || request.hasCompare()
         || request.hasSearchSnapshots()
         || request.hasListTrash()
         || request.hasFindTrashRetention()

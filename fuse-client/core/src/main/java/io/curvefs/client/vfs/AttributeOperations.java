@@ -56,6 +56,11 @@ public final class AttributeOperations {
         : open.withAllAppends(() -> record(show.apply(fetchOpen(inode))));
   }
 
+  /** Whether this mount may show other attributes than the metaserver has. */
+  public boolean mayHaveUncommitted(InodeId inode) {
+    return files.find(inode) != null;
+  }
+
   private Attributes fetchOpen(InodeId inode) throws ErrorCodeException {
     Attributes current = files.remoteChanges.attributesIfNeeded(inode);
     return current != null ? current : staleReads.attributesOfOpenFile(inode);

@@ -52,7 +52,7 @@ public record TreeJobDescription(MountJob job, InodeId directory, ByteString nam
     return switch (request.getKindCase()) {
       case CLONE -> "clone";
       case REMOVE -> "remove";
-      case COPY -> "copy";
+      case COPY, COMPARE -> "copy";
       case IMPORT_OBJECTS, IMPORT_MOVED_OBJECTS, IMPORT_OPEN_SOURCE, CHECK_SOURCE -> "import";
       case CREATE_SNAPSHOT,
           DELETE_SNAPSHOT,

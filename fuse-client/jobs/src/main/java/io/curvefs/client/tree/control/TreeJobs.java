@@ -24,6 +24,7 @@ import io.curvefs.client.tree.clone.CloneJob;
 import io.curvefs.client.tree.compact.CompactionStorage;
 import io.curvefs.client.tree.compact.MaterializeJob;
 import io.curvefs.client.tree.copy.CopyJob;
+import io.curvefs.client.tree.copy.TreeComparisonJob;
 import io.curvefs.client.tree.diff.SnapshotDiffJob;
 import io.curvefs.client.tree.importing.ImportJob;
 import io.curvefs.client.tree.importing.OpenSourceImportJob;
@@ -259,7 +260,8 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
 
   /** Returns what a job needs to run one task at a time. */
   private JobReservation newReservation(int uid, TreeRequest request) {
-    int tasks = request.hasCopy() || request.hasImportOpenSource() ? 2 : 1; // one is for the source
+    boolean hasSource = request.hasCopy() || request.hasCompare() || request.hasImportOpenSource();
+    int tasks = hasSource ? 2 : 1; // one is for the source
     long bytes =
         TreeJobContext.IDLE_BYTES
             + (long) tasks * TreeJobContext.TASK_BYTES
@@ -365,6 +367,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       case CREATE_SNAPSHOT -> new SnapshotCreateJob(mount, request.getCreateSnapshot());
       case DELETE_SNAPSHOT -> new SnapshotDeleteJob(mount, request.getDeleteSnapshot());
       case COPY -> job -> new CopyJob(job, vfs, request.getCopy()).run();
+      case COMPARE -> job -> new TreeComparisonJob(job, vfs, request.getCompare()).run();
       case IMPORT_OBJECTS -> new ImportJob(vfs, request.getImportObjects());
       case IMPORT_MOVED_OBJECTS -> new ImportJob(vfs, request.getImportMovedObjects());
       case LIST_TRASH -> new TrashListJob(mount.namespace(), mount.meta());

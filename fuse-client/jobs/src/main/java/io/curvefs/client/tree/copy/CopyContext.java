@@ -206,6 +206,18 @@ public final class CopyContext {
     job.count(CopyJob.UNCHANGED, 1);
   }
 
+  /** Validates the ACLs and derives the mode from them, or drops them if they are not enforced. */
+  Inode resolveAcls(Inode sent) throws ErrorCodeException {
+    if (!sent.hasExtras()) {
+      return sent;
+    }
+    if (caller.acls()) {
+      return CopyPermissions.withAcls(
+          sent, sent.getExtras().getAcl(), sent.getExtras().getDefaultAcl());
+    }
+    return CopyPermissions.withAcls(sent, ByteString.EMPTY, ByteString.EMPTY);
+  }
+
   /** Whether the caller may change the mode, owner and times of an inode. */
   boolean mayChange(Attributes existing) {
     return existing.uid() == caller.uid()

@@ -100,25 +100,13 @@ public final class CopyJob {
     }
   }
 
-  /** Validates the ACLs and derives the mode from them, or drops them if they are not enforced. */
-  private Inode resolveAcls(Inode sent) throws ErrorCodeException {
-    if (!sent.hasExtras()) {
-      return sent;
-    }
-    if (job.caller().acls()) {
-      return CopyPermissions.withAcls(
-          sent, sent.getExtras().getAcl(), sent.getExtras().getDefaultAcl());
-    }
-    job.count(ACLS_LOST, CopyPermissions.hasAcls(sent) ? 1 : 0);
-    return CopyPermissions.withAcls(sent, ByteString.EMPTY, ByteString.EMPTY);
-  }
-
   private void copy(CopyEntry sent) throws IOException {
     if (!sent.getProblem().isEmpty()) {
       job.skip(sent.getPath(), ErrorCode.EIO, sent.getProblem());
       return;
     }
-    CopyEntry entry = sent.toBuilder().setInode(resolveAcls(sent.getInode())).build();
+    job.count(ACLS_LOST, !job.caller().acls() && CopyPermissions.hasAcls(sent.getInode()) ? 1 : 0);
+    CopyEntry entry = sent.toBuilder().setInode(copy.resolveAcls(sent.getInode())).build();
     List<ByteString> names = CopyRules.names(entry.getPath());
     CopyRules.requireValid(entry.getInode());
     CopyRules.requireValidXattrs(entry);

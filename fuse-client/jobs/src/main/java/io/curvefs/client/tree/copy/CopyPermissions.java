@@ -28,6 +28,12 @@ public final class CopyPermissions {
    */
   public static Inode withAcls(Inode inode, ByteString access, ByteString defaults)
       throws ErrorCodeException {
+    if (access.isEmpty()
+        && defaults.isEmpty()
+        && inode.hasExtras()
+        && inode.getExtras().getSerializedSize() == 0) {
+      return inode;
+    }
     Inode.Builder result = inode.toBuilder().setExtras(InodeExtras.getDefaultInstance());
     if (!access.isEmpty() && inode.getType() != FileType.SYMLINK) {
       setAcl(result, validated(access));

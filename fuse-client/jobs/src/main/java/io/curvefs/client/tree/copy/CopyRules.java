@@ -27,6 +27,9 @@ public final class CopyRules {
   /** The metaserver's limit for one inode. */
   private static final int XATTRS_MAX = 1024;
 
+  /** The start of 1981. Tools that fix times use the epoch of Unix, or that of zip in 1980. */
+  private static final long REAL_MTIME_SECONDS_MIN = 347_155_200;
+
   private static final long NANOS_MAX = 999_999_999;
   private static final ByteString DOT = ByteString.copyFromUtf8(".");
   private static final ByteString DOT_DOT = ByteString.copyFromUtf8("..");
@@ -101,6 +104,11 @@ public final class CopyRules {
         && source.getRdev() == existing.getRdev()
         && source.getSymlinkTarget().equals(existing.getSymlinkTarget())
         && (existing.getNlink() == 1 || hasSamePermissions(source, existing));
+  }
+
+  /** Whether a change of the file's contents would show in its modification time. */
+  public static boolean hasRealTime(Inode source) {
+    return source.getMtime().getSeconds() >= REAL_MTIME_SECONDS_MIN;
   }
 
   /** Returns the fields that a copy or a clone takes from its source. */
