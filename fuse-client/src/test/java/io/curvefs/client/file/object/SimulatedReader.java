@@ -7,6 +7,7 @@ import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.file.cached.CachedBlockReader;
 import io.curvefs.client.file.cached.MountReadAhead;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.state.MountState;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Chunk;
@@ -79,7 +80,10 @@ public final class SimulatedReader {
       this.length = length;
       FileExtentCache extents = new FileExtentCache(null, Scheduler.SYSTEM, inode, null);
       extents.opened(
-          Attributes.of(Inode.newBuilder().setId(inode.value()).build()), newChunks(length), 0);
+          new OpenedInode(
+              Attributes.of(Inode.newBuilder().setId(inode.value()).build()),
+              newChunks(length),
+              0));
       this.reader =
           new ObjectFileReader(
               context,
