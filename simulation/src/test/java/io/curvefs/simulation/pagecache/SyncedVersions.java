@@ -7,7 +7,6 @@ import io.curvefs.simulation.SimulatedMount;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
-import java.util.function.Predicate;
 
 /**
  * The oldest version of a file that a read through an open descriptor may return on each host. That
@@ -15,7 +14,7 @@ import java.util.function.Predicate;
  * leases, or the writer has had a reason to stop waiting for it.
  *
  * <p>Each reason is a fault of that host, so an election or a split alone is none. After the
- * recovery there is none at all.
+ * recovery, only a drop that is stuck behind a wait for a slow upload remains.
  *
  * <p>With write-back, a host that is waiting for an upload of the file also learns late of growth.
  * No run has enough hosts for a crowd, so that exception does not apply.
@@ -41,8 +40,9 @@ final class SyncedVersions {
   /**
    * @param version the last one that the host must have
    * @param until the earliest time at which the host is known to have caught up
+   * @param isBehindUpload whether a wait for another host's upload has caused it
    */
-  private record Lag(int version, long until) {}
+  private record Lag(int version, long until, boolean isBehindUpload) {}
 
   SyncedVersions(Testbed testbed, InodeId file) {
     this.testbed = testbed;
@@ -61,12 +61,13 @@ final class SyncedVersions {
       int lastLength = oldestLengthFor(host);
       if (host.traffic().hasAwaitedUploadSince(file, changedAt - POSTPONEMENT.toNanos())) {
         postponed.put(
-            host.process(), new Lag(lastLength, simulation.nanos() + POSTPONEMENT.toNanos()));
+            host.process(), new Lag(lastLength, simulation.nanos() + POSTPONEMENT.toNanos(), true));
       }
       int last = isLagging(host) ? lags.get(host.process()).version : synced;
       if (host.options().leases() && mayBeGivenUp(host, changedAt)) {
         long until = simulation.nanos() + (hasLease(host) ? lease.toNanos() : 0);
-        lags.put(host.process(), new Lag(last, until));
+        boolean isBehindUpload = isBehindUpload(host) || isDropStuckBehindUpload(host);
+        lags.put(host.process(), new Lag(last, until, isBehindUpload));
         simulation.trace(
             () -> "EXCUSED " + host.process() + " may miss " + version + " of " + file);
       }
@@ -75,9 +76,25 @@ final class SyncedVersions {
   }
 
   /** The leader's period starts before the notice arrives, so half of it counts as overdue. */
+  private boolean isOverdue(Duration age) {
+    return age.compareTo(lease.dividedBy(2)) > 0;
+  }
+
+  private boolean isDropStuckBehindUpload(SimulatedMount host) {
+    return host.traffic()
+        .unappliedFor(file)
+        .filter(this::isOverdue)
+        .filter(
+            age -> host.traffic().hasAwaitedUploadSince(file, simulation.nanos() - age.toNanos()))
+        .isPresent();
+  }
+
+  private boolean isBehindUpload(SimulatedMount host) {
+    return isLagging(host) && lags.get(host.process()).isBehindUpload;
+  }
+
   private boolean mayBeGivenUp(SimulatedMount host, long changedAt) {
-    Predicate<Duration> isOverdue = age -> age.compareTo(lease.dividedBy(2)) > 0;
-    if (host.traffic().unappliedFor(file).filter(isOverdue).isPresent()) {
+    if (host.traffic().unappliedFor(file).filter(this::isOverdue).isPresent()) {
       return true;
     }
     long since = simulation.nanos() - AFTERMATH.toNanos();
@@ -87,7 +104,7 @@ final class SyncedVersions {
     return wasCutOff
         && (!hasLease(host)
             || simulation.nanos() - changedAt >= lease.toNanos()
-            || host.traffic().unacknowledgedFor(file).filter(isOverdue).isPresent());
+            || host.traffic().unacknowledgedFor(file).filter(this::isOverdue).isPresent());
   }
 
   private boolean hasLease(SimulatedMount host) {
@@ -123,6 +140,7 @@ final class SyncedVersions {
     if (!host.options().leases()) {
       return 0;
     }
-    return !testbed.isHealthy() && isLagging(host) ? lags.get(host.process()).version : synced;
+    boolean isExcused = testbed.isHealthy() ? isBehindUpload(host) : isLagging(host);
+    return isExcused ? lags.get(host.process()).version : synced;
   }
 }
