@@ -55,4 +55,13 @@ public final class HoldStates {
     return holds.getGeneration() >= id
         && holds.getHoldsList().stream().allMatch(hold -> hold.getId() > id);
   }
+
+  /** Returns the id of the newest open hold of a manual backup, or 0 if there is none. */
+  public static long backupInProgress(ObjectHolds holds) {
+    return holds.getHoldsList().stream()
+        .filter(hold -> hold.getKind() == ObjectHold.Kind.MANUAL_BACKUP && !hold.getComplete())
+        .mapToLong(ObjectHold::getId)
+        .max()
+        .orElse(0);
+  }
 }

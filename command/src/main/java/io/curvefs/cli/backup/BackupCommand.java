@@ -11,6 +11,7 @@ import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.terminal.TerminalDetector;
 import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.metaserver.backup.BackupWriter;
 import io.curvefs.metaserver.backup.MetadataSnapshot;
 import io.curvefs.metaserver.hold.BackupHolds;
@@ -83,6 +84,12 @@ public final class BackupCommand extends MetaServerRequestCommand {
     BackupHolds.CoordinatorCall coordinator = request -> client.callCoordinator(request);
     try (BackupHolds holds =
         BackupHolds.begin(Scheduler.SYSTEM, coordinator, ObjectHold.Kind.MANUAL_BACKUP, held)) {
+      for (String host : new VolumeBackupBarrier(client, holds).await(held)) {
+        System.err.println(
+            ("curvefs: warning: a mount on %s has not responded to the backup, so the files that it has just written on volumes"
+                    + " will fail to read after a restore: back up again when it responds, or when 'curvefs clients' no longer lists it")
+                .formatted(TerminalEscaper.escape(host)));
+      }
       BackupSummary saved;
       try (MetadataSnapshot cut = ManualViews.take(client)) {
         saved = write(cut, holds, whole.partial());

@@ -27,7 +27,7 @@ import picocli.CommandLine.Option;
           + " object that a file references must exist with the right length, and every imported"
           + " object must still be the version that was imported.",
       "On volumes, every allocated block must belong to exactly one file, reservation"
-          + " or quarantine, and every block of a file must be allocated. After a restore or rebuild, it also names the files whose blocks may have been reused.",
+          + " or quarantine, and every block of a file must be allocated. After a restore or rebuild, it also names the files whose blocks may have been overwritten or reused.",
       "The check changes no file and can run while the file system is in use. Exits with"
           + " 1 if it finds a problem."
     })
@@ -45,7 +45,7 @@ public final class FsckCommand extends FileSystemArgumentCommand {
   @Option(
       names = "--accept-reused",
       description =
-          "On volumes, make the restored files readable whose blocks may have been reused. They can contain zeros or the data of other files.")
+          "On volumes, make the restored files readable whose blocks may have been overwritten or reused. They can contain newer data, zeros or the data of other files.")
   private boolean acceptReused;
 
   @Mixin private TempDirOption temporary;

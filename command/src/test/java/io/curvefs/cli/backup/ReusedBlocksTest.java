@@ -108,6 +108,70 @@ class ReusedBlocksTest {
   }
 
   @Test
+  void an_overwrite_in_place_fails_its_file_only_in_the_backups_before_it() throws Exception {
+    List<String> names = List.of("before", "database", "log", "cut", "between", "fresh");
+    for (String name : names) {
+      write(name, 1);
+    }
+    long log = open("log");
+    writeAt(log, MIB, 100);
+    long database = open("database");
+    writeAt(open("before"), 4096, 4096);
+    writeAt(database, 0, 4096);
+    byte[] before = read("before");
+    backUpWhileMounted("monday");
+
+    writeAt(database, 8192, 4096); // through a descriptor that is older than the backup
+    double intents = mount.requests("PUT_WRITE_INTENT");
+    for (int page = 0; page < 20; page++) {
+      writeAt(database, page * 4096L, 4096);
+    }
+    assertThat(mount.requests("PUT_WRITE_INTENT")).isPositive().isEqualTo(intents);
+    writeAt(log, MIB + 100, 100);
+    writeAt(open("fresh"), 5, 1);
+    mount
+        .vfs
+        .attributes()
+        .set(SetAttributes.newBuilder().setInode(inode("cut").value()).setLength(MIB - 10));
+    writeAt(open("cut"), MIB - 10, 5);
+    backUpWhileMounted("tuesday");
+    writeAt(open("between"), 0, 4096);
+    writeAt(database, 0, 4096);
+
+    restore("tuesday");
+    assertThat(lostFiles()).containsExactly("/between", "/database");
+    restore("monday");
+    assertThat(lostFiles()).containsExactly("/between", "/cut", "/database", "/fresh");
+    mount();
+    assertLost("database");
+    assertIntact("kept");
+    assertThat(read("before")).isEqualTo(before);
+    assertThat(read("log")).hasSize(MIB + 100).startsWith(content("log", MIB));
+
+    writeAt(open("kept"), 0, 4096); // the restored cluster records overwrites too
+    restore("tuesday");
+    assertThat(lostFiles()).contains("/kept").doesNotContain("/before");
+    assertThat(run("fsck", NAME, "--accept-reused")).isZero();
+    mount();
+    assertThat(read("database")).hasSize(MIB);
+  }
+
+  @Test
+  void a_backup_that_contains_an_intent_to_overwrite_fails_that_file() throws Exception {
+    write("database", 1);
+    backUp("monday");
+    writeAt(open("database"), 0, 4096);
+    // Like a backup whose wait for a stalled mount has timed out.
+    Files.write(directory.resolve("tuesday"), cluster.backUp());
+    backUpWhileMounted("wednesday");
+
+    restore("wednesday");
+    assertThat(lostFiles()).isEmpty();
+    restore("tuesday");
+    assertThat(lostFiles()).containsExactly("/database");
+  }
+
+  @Test
   void a_later_backup_loses_its_new_files_once_an_earlier_one_has_been_used() throws Exception {
     backUp("monday");
     write("added", 1);
@@ -202,6 +266,19 @@ class ReusedBlocksTest {
     mount();
   }
 
+  private void backUpWhileMounted(String name) {
+    assertThat(run("backup", directory.resolve(name).toString())).isZero();
+  }
+
+  private long open(String name) throws IOException {
+    return mount.vfs.handles().open(inode(name), OpenMode.WRITE).handle();
+  }
+
+  private void writeAt(long handle, long offset, int length) throws IOException {
+    mount.vfs.writes().writeFully(handle, offset, ByteBuffer.wrap(content("new", length)));
+    mount.vfs.writes().flush(handle);
+  }
+
   private void loseServer() throws IOException {
     unmount();
     cluster.stop(SERVER);
@@ -287,7 +364,8 @@ class ReusedBlocksTest {
     try {
       byte[] bytes = new byte[(int) mount.vfs.attributes().get(inode(name)).length()];
       for (int at = 0; at < bytes.length; at += MIB) {
-        mount.vfs.reads().read(handle, at, ByteBuffer.wrap(bytes, at, MIB).slice());
+        int length = Math.min(MIB, bytes.length - at);
+        mount.vfs.reads().read(handle, at, ByteBuffer.wrap(bytes, at, length).slice());
       }
       return bytes;
     } finally {
@@ -307,6 +385,6 @@ class ReusedBlocksTest {
     assertThatThrownBy(() -> read(name))
         .isInstanceOfSatisfying(
             ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EIO))
-        .hasMessageContaining("may have been reused");
+        .hasMessageContaining("may have been overwritten or reused");
   }
 }

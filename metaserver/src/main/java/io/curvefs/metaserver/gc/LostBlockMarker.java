@@ -7,21 +7,24 @@ import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.group.ReuseRecordDispatcher;
 import io.curvefs.metaserver.state.BlockRangeProtoConverter;
+import io.curvefs.metaserver.state.OverwriteRecords;
 import io.curvefs.metaserver.state.ReuseRecords;
 import io.curvefs.metaserver.state.ReuseRows;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.LatestBackup;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.ReuseRecord;
 import io.curvefs.proto.ReuseState;
 import io.curvefs.proto.UpdateReuse;
 import io.curvefs.proto.VolumeHistory;
+import io.curvefs.slice.HoldStates;
 import io.curvefs.space.BlockSpans;
 import java.util.List;
-import java.util.function.Predicate;
+import java.util.function.BiPredicate;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -42,9 +45,10 @@ record LostBlockMarker(MetadataRaftGroup group, LeaderState leadership, FileSyst
     }
     ReuseRecordDispatcher records = leadership.reuse(fileSystem.getId());
     if (records.isAcceptingLost()) {
-      var unused = setLost(false, Chunk::getLost);
+      var unused = setLost(false, (inode, chunk) -> chunk.getLost());
       records.onLostAccepted();
     }
+    followBackups(records.requestedBackup());
     ReuseState state = ReuseRows.state(group.rows(), fileSystem.getId());
     if (state == null) {
       return;
@@ -55,6 +59,20 @@ record LostBlockMarker(MetadataRaftGroup group, LeaderState leadership, FileSyst
     }
     if (!next.build().equals(state)) {
       propose(UpdateReuse.newBuilder().setState(next));
+    }
+  }
+
+  /** Notes that a backup begins, and later that no backup can have the next new file. */
+  private void followBackups(long requested) throws ErrorCodeException {
+    LatestBackup latest = ReuseRows.latestBackup(group.rows(), fileSystem.getId());
+    if (requested > (latest == null ? 0 : latest.getHold())) {
+      propose(UpdateReuse.newBuilder().setBeginBackup(requested));
+    } else if (latest != null
+        && latest.getHold() > 0
+        && latest.getNextInodesCount() == 0
+        && fileSystem.getHolds().getGeneration() >= latest.getHold()
+        && HoldStates.backupInProgress(fileSystem.getHolds()) == 0) {
+      propose(UpdateReuse.newBuilder().setEndBackup(latest.getHold()));
     }
   }
 
@@ -81,24 +99,26 @@ record LostBlockMarker(MetadataRaftGroup group, LeaderState leadership, FileSyst
   private long compare(VolumeHistory history, ReuseRecord record) throws ErrorCodeException {
     long fork = ReuseRecords.forkOf(record, history);
     BlockSpans released = ReuseRecords.lostBy(record, history);
+    BlockSpans overwritten = OverwriteRecords.lostBy(record, history);
     boolean isAbandoned = fork < history.getRestoredAt();
-    if (released.isEmpty() && !isAbandoned) {
+    if (released.isEmpty() && overwritten.isEmpty() && !isAbandoned) {
       return fork;
     }
     long marked =
         setLost(
             true,
-            chunk ->
+            (inode, chunk) ->
                 chunk.getBlocksList().stream()
                     .map(BlockRangeProtoConverter::of)
                     .filter(range -> range.volume().value() == history.getVolume())
                     .anyMatch(
                         range ->
                             (isAbandoned && chunk.getAddedAt() > fork)
+                                || overwritten.overlaps(inode, 1)
                                 || released.overlaps(range.block(), range.count())));
     if (marked > 0) {
       log.warn(
-          "group {}: volume {} may have reused the blocks of {} restored chunks, which now fail to read: 'curvefs fsck {}' names their files",
+          "group {}: on volume {}, the blocks of {} restored chunks may have been overwritten or reused, so they fail to read: 'curvefs fsck {}' names their files",
           group.id(),
           history.getVolume(),
           marked,
@@ -108,7 +128,7 @@ record LostBlockMarker(MetadataRaftGroup group, LeaderState leadership, FileSyst
   }
 
   /** Returns the number of chunks that match. */
-  private long setLost(boolean lost, Predicate<Chunk> matches) throws ErrorCodeException {
+  private long setLost(boolean lost, BiPredicate<Long, Chunk> matches) throws ErrorCodeException {
     long count = 0;
     byte[] after = null;
     List<Row> rows;
@@ -117,7 +137,7 @@ record LostBlockMarker(MetadataRaftGroup group, LeaderState leadership, FileSyst
       UpdateReuse.Builder update = UpdateReuse.newBuilder().setLost(lost);
       for (Row row : rows) {
         after = row.key();
-        if (matches.test(row.parse(Chunk.parser()))) {
+        if (matches.test(RowKeys.inodeOf(row.key()), row.parse(Chunk.parser()))) {
           update.addChunkKeys(ByteString.copyFrom(row.key()));
         }
       }

@@ -22,6 +22,9 @@ import io.curvefs.metaserver.state.FileLockRows;
 import io.curvefs.metaserver.state.ReplyCache;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
+import io.curvefs.proto.MutateReply;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.Outcome;
 import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.runtime.time.Scheduler;
@@ -354,6 +357,21 @@ public final class LeaderState {
         ? known
         : reuse.computeIfAbsent(
             fileSystem, absent -> new ReuseRecordDispatcher(term, clock::nanoTime));
+  }
+
+  /** Returns the reply's fields on write intents, for a request that has been applied. */
+  public MutateReply intentReply(MutateRequest request, Outcome outcome, RowView rows) {
+    MutateReply reply = intents.onApplied(request, outcome);
+    long inode = request.getIntentBasis().getInode();
+    if (!request.getPutWriteIntent().getMayOverwrite() || inode <= 0) {
+      return reply;
+    }
+    int fileSystem = request.getTarget().getFileSystem();
+    return reply.toBuilder()
+        .addAllUnrecordedVolumes(
+            reuse(fileSystem)
+                .unrecorded(request.getPutWriteIntent(), new InodeId(inode), rows, fileSystem))
+        .build();
   }
 
   public WriteIntentIndex intents() {

@@ -2,15 +2,23 @@ package io.curvefs.metaserver.group;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.state.BlockRangeProtoConverter;
+import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.state.OverwriteRecords;
 import io.curvefs.metaserver.state.ReuseRecords;
 import io.curvefs.metaserver.state.ReuseRows;
+import io.curvefs.metaserver.state.WriteIntentRows;
 import io.curvefs.metaserver.store.RowView;
+import io.curvefs.proto.LatestBackup;
 import io.curvefs.proto.ReuseRecord;
 import io.curvefs.proto.ReuseState;
 import io.curvefs.proto.StoredReuseRecord;
 import io.curvefs.proto.SyncReuse;
 import io.curvefs.proto.SyncReuseReply;
 import io.curvefs.proto.VolumeHistory;
+import io.curvefs.proto.WriteIntent;
+import io.curvefs.space.BlockSpans;
 import io.curvefs.space.ReuseSlot;
 import java.time.Duration;
 import java.util.HashSet;
@@ -28,7 +36,9 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A record is read once, and then always written whole. One session at a time gets a write. It
  * starts within a quarter of the quarantine, and the next session gets it after half of the
- * quarantine. A new leader releases nothing for a whole one.
+ * quarantine. A new leader releases nothing for a whole one, but an overwrite cannot wait that
+ * long. So a write raises the generation by the term, and a client never replaces a higher
+ * generation.
  */
 public final class ReuseRecordDispatcher {
   /** Mounts poll at least every ten seconds. */
@@ -53,6 +63,10 @@ public final class ReuseRecordDispatcher {
   @GuardedBy("this")
   private boolean isAcceptingLost;
 
+  /** The highest {@code SyncReuse.begin_backup}. */
+  @GuardedBy("this")
+  private long requestedBackup;
+
   /** Once true, the rows need not be asked again. */
   private volatile boolean isCompared;
 
@@ -68,6 +82,14 @@ public final class ReuseRecordDispatcher {
     final Map<ByteString, ReuseRecords.Released> waiting = new LinkedHashMap<>();
 
     final Set<ByteString> recorded = new HashSet<>();
+
+    /** Whether an overwrite waits for {@link #stored}. */
+    boolean isWanted;
+
+    /** The files that wait to be listed after the backup {@link #overwrittenAfter}. */
+    final Set<Long> overwritten = new HashSet<>();
+
+    long overwrittenAfter;
   }
 
   private record RecordWrite(
@@ -114,17 +136,71 @@ public final class ReuseRecordDispatcher {
       turn.request.getWrittenList().forEach(written -> onWritten(written, turn.session));
     }
     isAcceptingLost |= turn.request.getAcceptLost();
-    syncedAt = nanoTime.getAsLong();
+    if (turn.request.getBeginBackup() == 0) { // a backup says nothing about the volumes
+      syncedAt = nanoTime.getAsLong();
+    }
     SyncReuseReply.Builder reply =
         SyncReuseReply.newBuilder()
             .setTerm(term)
             .setSlot(turn.slot.index())
             .setSettling(isAcceptingLost);
+    if (turn.request.getBeginBackup() != 0 && NamespaceRows.isFileSystemHere(rows, fileSystem)) {
+      beginBackup(turn.request.getBeginBackup(), rows, fileSystem, reply);
+    }
     for (int number : turn.request.getVolumesList()) {
       volume(number).reachedAt = syncedAt;
       assign(turn, ReuseRows.history(state, number), reply);
     }
     return reply.build();
+  }
+
+  @GuardedBy("this")
+  private void beginBackup(long hold, RowView rows, int fileSystem, SyncReuseReply.Builder reply) {
+    requestedBackup = Math.max(requestedBackup, hold);
+    LatestBackup latest = ReuseRows.latestBackup(rows, fileSystem);
+    reply.setSettling(latest == null || latest.getHold() < hold);
+    WriteIntentRows.allowingOverwrites(rows, fileSystem).stream()
+        .filter(intent -> intent.getBackup() < hold)
+        .map(intent -> intent.getHost().getName())
+        .distinct()
+        .forEach(reply::addUnreadyHosts);
+  }
+
+  /** Returns the hold of the newest backup that has asked to begin in this term, or 0. */
+  public synchronized long requestedBackup() {
+    return requestedBackup;
+  }
+
+  /**
+   * Returns the volumes whose records must list a file before it is overwritten under an intent
+   * that has been applied, and queues the file for them.
+   */
+  public List<Integer> unrecorded(WriteIntent intent, InodeId file, RowView rows, int fileSystem) {
+    LatestBackup backup = ReuseRows.latestBackup(rows, fileSystem);
+    if (backup == null || ReuseRows.isNewer(file, backup)) {
+      return List.of();
+    }
+    ReuseState state = ReuseRows.state(rows, fileSystem);
+    return BlockRangeProtoConverter.of(intent.getRangesList()).stream()
+        .map(range -> range.volume().value())
+        .distinct()
+        .filter(number -> !recordOverwrite(ReuseRows.history(state, number), file, backup))
+        .toList();
+  }
+
+  private synchronized boolean recordOverwrite(
+      VolumeHistory history, InodeId file, LatestBackup backup) {
+    VolumeRecord volume = volume(history.getVolume());
+    volume.isWanted = true;
+    if (volume.stored == null || history.getRestoredAt() != 0) {
+      return false;
+    }
+    if (OverwriteRecords.since(volume.stored, backup.getIndex()).overlaps(file.value(), 1)) {
+      return true;
+    }
+    volume.overwritten.add(file.value());
+    volume.overwrittenAfter = Math.max(volume.overwrittenAfter, backup.getIndex());
+    return false;
   }
 
   @GuardedBy("this")
@@ -157,6 +233,8 @@ public final class ReuseRecordDispatcher {
       volume.stored = write.record;
       volume.isForked |= write.forks;
       volume.write = null;
+      BlockSpans listed = OverwriteRecords.since(write.record, volume.overwrittenAfter);
+      volume.overwritten.removeIf(inode -> listed.overlaps(inode, 1));
       write.keys.stream()
           .filter(key -> volume.waiting.remove(key) != null)
           .forEach(volume.recorded::add);
@@ -172,7 +250,7 @@ public final class ReuseRecordDispatcher {
       reply.setSettling(true);
     }
     if (volume.stored == null) {
-      if (isRestored || !volume.waiting.isEmpty()) {
+      if (isRestored || volume.isWanted || !volume.waiting.isEmpty()) {
         reply.addToRead(history.getVolume());
       }
       return;
@@ -194,20 +272,24 @@ public final class ReuseRecordDispatcher {
           ? new RecordWrite(open.record, open.keys, open.forks, turn.session, now)
           : null;
     }
+    ReuseRecord ofTerm = stored.toBuilder().setGeneration(stored.getGeneration() + term).build();
     if (history.getRestoredAt() != 0) {
       return history.hasFork() && !volume.isForked
           ? new RecordWrite(
-              ReuseRecords.forked(stored, history, bytesMax), List.of(), true, turn.session, now)
+              ReuseRecords.forked(ofTerm, history, bytesMax), List.of(), true, turn.session, now)
           : null;
     }
-    return volume.waiting.isEmpty()
-        ? null
-        : new RecordWrite(
-            ReuseRecords.plus(stored, volume.waiting.values(), bytesMax),
-            List.copyOf(volume.waiting.keySet()),
-            false,
-            turn.session,
-            now);
+    if (volume.waiting.isEmpty() && volume.overwritten.isEmpty()) {
+      return null;
+    }
+    ReuseRecord listed =
+        OverwriteRecords.plus(ofTerm, volume.overwrittenAfter, volume.overwritten, bytesMax);
+    return new RecordWrite(
+        ReuseRecords.plus(listed, volume.waiting.values(), bytesMax),
+        List.copyOf(volume.waiting.keySet()),
+        false,
+        turn.session,
+        now);
   }
 
   /** Returns whether a quarantine row is in its volume's record. If not, it is queued for that. */

@@ -128,6 +128,11 @@ public final class BackupHolds implements AutoCloseable {
     Objects.requireNonNull(filters.get(fileSystem)).observe(0, chunk);
   }
 
+  /** Returns the id of a file system's open hold, or 0 if the file system has been deleted. */
+  public long idOf(int fileSystem) {
+    return open.getOrDefault(fileSystem, 0L);
+  }
+
   private static Row toRow(BackupRow row) {
     return new Row(row.getKey().toByteArray(), row.getValue().toByteArray());
   }

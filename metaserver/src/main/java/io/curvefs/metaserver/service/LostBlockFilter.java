@@ -57,7 +57,7 @@ record LostBlockFilter(ReuseRecordDispatcher records, List<Integer> uncompared) 
       if (chunk.getChunk().getLost()) {
         return new ErrorCodeException(
             ErrorCode.EIO,
-            "a restore or rebuild has brought this file back, but its blocks may have been reused: delete or overwrite it; 'curvefs fsck' lists all such files");
+            "a restore or rebuild has brought this file back, but its blocks may have been overwritten or reused since: delete or overwrite it; 'curvefs fsck' lists all such files");
       }
       for (int volume : uncompared) {
         if (chunk.getChunk().getBlocksList().stream()

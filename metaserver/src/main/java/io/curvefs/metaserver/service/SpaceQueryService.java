@@ -153,7 +153,7 @@ final class SpaceQueryService {
     SyncReuse step =
         request.hasRecordReuse()
             ? request.getRecordReuse()
-            : request.getCompareReuse().toBuilder().clearAcceptLost().build();
+            : request.getCompareReuse().toBuilder().clearAcceptLost().clearBeginBackup().build();
     ReuseRecordDispatcher.Turn turn =
         new ReuseRecordDispatcher.Turn(
             // A group without a slot takes no volumes, and so assigns no reads or writes.

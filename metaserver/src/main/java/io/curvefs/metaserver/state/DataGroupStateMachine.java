@@ -93,7 +93,7 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
           yield applied();
         }
         case UPDATE_REUSE -> {
-          ReuseRows.update(rows, entry.getUpdateReuse());
+          ReuseRows.update(rows, entry.getUpdateReuse(), index);
           yield applied();
         }
         case RECORD_READS -> recordReads(entry.getRecordReads(), entry.getTime(), rows);

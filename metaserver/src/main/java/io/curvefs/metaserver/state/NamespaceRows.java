@@ -25,7 +25,7 @@ public record NamespaceRows(RowView view, int fileSystem) {
   /**
    * Whether the file system has a partition in this group. Without one, its rows no longer change.
    */
-  static boolean isFileSystemHere(RowView view, int fileSystem) {
+  public static boolean isFileSystemHere(RowView view, int fileSystem) {
     return !view.scan(RowKeys.partitions(fileSystem), null, 1).isEmpty();
   }
 

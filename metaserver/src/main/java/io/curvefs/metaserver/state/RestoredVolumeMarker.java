@@ -8,15 +8,19 @@ import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Cluster;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.LatestBackup;
 import io.curvefs.proto.ReuseState;
 import io.curvefs.proto.Volume;
 import io.curvefs.proto.VolumeHistory;
+import io.curvefs.proto.WriteIntent;
 import io.curvefs.slice.FormatVersion;
+import io.curvefs.space.BlockRangeMap;
 import io.curvefs.space.ReuseSlot;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 
 /**
  * Records in a stopped cluster that its rows have gone back, while the volumes have not.
@@ -45,9 +49,13 @@ public record RestoredVolumeMarker(Map<Integer, ? extends RowView> groups, boole
             return;
           }
           if (ReuseSlot.of(fileSystem.getPartitionGroupsList(), group).isPresent()) {
+            if (!mayHaveRun) {
+              markBeingOverwritten(fileSystem.getId(), rows, write);
+            }
             write.accept(restoredState(fileSystem, rows));
           } else if (cluster != null && cluster.getFormatVersion() > FormatVersion.PREVIOUS) {
-            markAllLost(fileSystem.getId(), rows, write);
+            // Without a reuse record, nothing shows that a file still has its blocks.
+            markLost(fileSystem.getId(), rows, chunk -> true, write);
           }
         });
   }
@@ -57,6 +65,9 @@ public record RestoredVolumeMarker(Map<Integer, ? extends RowView> groups, boole
     ReuseState before = ReuseRows.state(rows, id);
     RowView firstGroup = groups.get(fileSystem.getPartitionGroups(0));
     ReuseState first = firstGroup == null ? null : ReuseRows.state(firstGroup, id);
+    long applied = ReuseRows.appliedIndex(rows);
+    LatestBackup backup = ReuseRows.latestBackup(rows, id);
+    long overwritesFrom = mayHaveRun || backup == null ? applied : backup.getIndex();
     ReuseState.Builder after = ReuseState.newBuilder();
     for (Volume volume : fileSystem.getVolumeStorage().getVolumesList()) {
       VolumeHistory.Builder history =
@@ -67,7 +78,7 @@ public record RestoredVolumeMarker(Map<Integer, ? extends RowView> groups, boole
       // The log entries since a restore that the volume has not heard of are no shared history.
       after.addVolumes(
           history.getRestoredAt() == 0
-              ? history.setRestoredAt(ReuseRows.appliedIndex(rows))
+              ? history.setRestoredAt(applied).setOverwritesFrom(overwritesFrom)
               : history);
     }
     if (mayHaveRun) {
@@ -76,6 +87,12 @@ public record RestoredVolumeMarker(Map<Integer, ? extends RowView> groups, boole
     }
     WriteSet changes = new WriteSet(rows);
     changes.put(RowKeys.reuseState(id), after);
+    // This backup can be restored again, and so can those of the lost history.
+    changes.put(
+        RowKeys.latestBackup(id),
+        LatestBackup.newBuilder()
+            .setIndex(applied)
+            .addAllNextInodes(ReuseRows.nextInodes(rows, id)));
     return changes;
   }
 
@@ -87,8 +104,25 @@ public record RestoredVolumeMarker(Map<Integer, ? extends RowView> groups, boole
     return last[0];
   }
 
-  /** Without a reuse record, nothing shows that a file still has its blocks. */
-  private static void markAllLost(int fileSystem, RowView rows, Consumer<WriteSet> write) {
+  /** The overwrites under an intent that a backup contains may not be in the reuse record. */
+  private static void markBeingOverwritten(int fileSystem, RowView rows, Consumer<WriteSet> write) {
+    List<WriteIntent> intents = WriteIntentRows.allowingOverwrites(rows, fileSystem);
+    if (intents.isEmpty() || ReuseRows.latestBackup(rows, fileSystem) == null) {
+      return;
+    }
+    BlockRangeMap<Boolean> blocks = new BlockRangeMap<>();
+    intents.forEach(intent -> WriteIntentRows.addBlocks(intent, blocks));
+    markLost(
+        fileSystem,
+        rows,
+        chunk ->
+            chunk.getBlocksList().stream()
+                .anyMatch(extent -> blocks.countWithin(BlockRangeProtoConverter.of(extent)) > 0),
+        write);
+  }
+
+  private static void markLost(
+      int fileSystem, RowView rows, Predicate<Chunk> isLost, Consumer<WriteSet> write) {
     byte[] after = null;
     List<Row> some;
     do {
@@ -96,7 +130,10 @@ public record RestoredVolumeMarker(Map<Integer, ? extends RowView> groups, boole
       WriteSet changes = new WriteSet(rows);
       for (Row row : some) {
         after = row.key();
-        changes.put(row.key(), row.parse(Chunk.parser()).toBuilder().setLost(true));
+        Chunk chunk = row.parse(Chunk.parser());
+        if (isLost.test(chunk)) {
+          changes.put(row.key(), chunk.toBuilder().setLost(true));
+        }
       }
       write.accept(changes);
     } while (some.size() == ROWS_PER_WRITE);

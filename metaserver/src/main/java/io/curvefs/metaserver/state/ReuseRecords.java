@@ -109,7 +109,7 @@ public final class ReuseRecords {
                         range.block, range.count, Math.min(range.freed, fork + 1), range.unusedAt))
             .toList();
     ReuseRecord.Builder next =
-        record.toBuilder()
+        OverwriteRecords.forked(record, fork).toBuilder()
             .addForks(fork)
             .addAllForkGroups(
                 Collections.nCopies(record.getForksCount() - record.getForkGroupsCount(), 0))

@@ -67,6 +67,20 @@ public final class WriteIntentRows {
     return intents;
   }
 
+  /** Returns the intents under which an overwrite of committed bytes may still start. */
+  public static List<WriteIntent> allowingOverwrites(RowView view, int fileSystem) {
+    List<WriteIntent> intents = new ArrayList<>();
+    view.forEachRow(
+        RowKeys.writeIntents(fileSystem),
+        row -> {
+          WriteIntent intent = row.parse(WriteIntent.parser());
+          if (intent.getMayOverwrite() && ReplyCache.isAdmitted(view, intent.getSession())) {
+            intents.add(intent);
+          }
+        });
+    return intents;
+  }
+
   public static Map<Long, BlockRangeMap<Boolean>> blocksByWriter(RowView view, int fileSystem) {
     Map<Long, BlockRangeMap<Boolean>> writers = new TreeMap<>();
     view.forEachRow(

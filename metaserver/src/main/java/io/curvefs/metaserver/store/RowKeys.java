@@ -488,6 +488,10 @@ public final class RowKeys {
     return table(REUSE_STATE, fileSystem);
   }
 
+  public static byte[] latestBackup(int fileSystem) {
+    return ByteBuffer.allocate(6).put(REUSE_STATE).putInt(fileSystem).put((byte) 1).array();
+  }
+
   /** The log index of the entry that put a row into quarantine. */
   public static long quarantineNumberOf(byte[] quarantineKey) {
     return ByteBuffer.wrap(quarantineKey).getLong(1 + 4);

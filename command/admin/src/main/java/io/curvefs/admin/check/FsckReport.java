@@ -24,7 +24,8 @@ import java.util.concurrent.TimeUnit;
 /**
  * The result of checking the space allocation of a file system on volumes.
  *
- * @param lostFiles the restored files whose blocks may have been reused, sorted by path
+ * @param lostFiles the restored files whose blocks may have been overwritten or reused, sorted by
+ *     path
  */
 public record FsckReport(
     String fileSystem,
@@ -99,14 +100,16 @@ public record FsckReport(
     }
     for (InodeWithPaths file : lostFiles) {
       problems.add(
-          file + ": was restored, but its blocks may have been reused: delete or overwrite it");
+          file
+              + ": was restored, but its blocks may have been overwritten or reused: delete or overwrite it");
     }
     long unlisted =
         checks().stream()
             .mapToLong(check -> check.getLostFileCount() - check.getLostFilesCount())
             .sum();
     if (unlisted > 0) {
-      problems.add("the blocks of " + unlisted + " more restored files may have been reused");
+      problems.add(
+          "the blocks of " + unlisted + " more restored files may have been overwritten or reused");
     }
     return problems;
   }

@@ -14,6 +14,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystem.State;
 import io.curvefs.proto.FormCluster;
 import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.HoldChange;
 import io.curvefs.proto.IssuedToken;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.OpenSession;
@@ -26,6 +27,8 @@ import io.curvefs.proto.SetTrash;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.auth.ClusterKey;
 import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.FormatVersion;
+import io.curvefs.slice.HoldStates;
 import io.curvefs.slice.PendingWrites;
 import java.util.Arrays;
 import java.util.Objects;
@@ -100,7 +103,7 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
           VolumeEntryApplier.assign(change.getAssignBlockGroups(), index, tables, rows);
       case RELEASE_BLOCK_GROUPS -> VolumeEntryApplier.release(change.getReleaseBlockGroups(), rows);
       case PUT_VOLUMES -> VolumeEntryApplier.put(change.getPutVolumes(), tables, rows);
-      case CHANGE_HOLDS -> outcome(HoldTable.apply(change.getChangeHolds(), entry::getTime, rows));
+      case CHANGE_HOLDS -> changeHolds(change.getChangeHolds(), entry, tables, rows);
       case SET_TRASH -> setTrash(change.getSetTrash(), tables, rows);
       case SET_WRITEBACK_RETENTION ->
           setWritebackRetention(change.getSetWritebackRetention(), tables, rows);
@@ -365,6 +368,25 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
       rows.put(RowKeys.clusterKey(), put.getKey().toByteArray());
     }
     return done(0);
+  }
+
+  /** Mounts of volumes must learn when a backup begins and ends, for their write intents. */
+  private static CoordinatorOutcome changeHolds(
+      HoldChange change, LogEntry entry, CoordinatorTables tables, WriteSet rows) {
+    long before = backupOfVolumes(change.getFileSystem(), rows);
+    CoordinatorOutcome.Kind kind = HoldTable.apply(change, entry::getTime, rows);
+    if (backupOfVolumes(change.getFileSystem(), rows) != before
+        && tables.cluster().getFormatVersion() > FormatVersion.PREVIOUS) {
+      nextEpoch(tables, rows);
+    }
+    return outcome(kind);
+  }
+
+  private static long backupOfVolumes(int id, WriteSet rows) {
+    FileSystem fileSystem = rows.get(RowKeys.fileSystem(id), FileSystem.parser());
+    return fileSystem != null && fileSystem.hasVolumeStorage()
+        ? HoldStates.backupInProgress(fileSystem.getHolds())
+        : 0;
   }
 
   /** Records a newer key, or the end of the grace period. A repeated entry undoes neither. */

@@ -232,13 +232,15 @@ public final class BlockReservationClient {
       SessionId session,
       boolean isShared,
       boolean hasLiveRival,
-      List<BlockRange> blocksOfSoleWriters) {
+      List<BlockRange> blocksOfSoleWriters,
+      List<Integer> unrecordedVolumes) {
     public StoredIntent(SessionId session, MutateReply reply) {
       this(
           session,
           reply.getSharedBlocks(),
           reply.getSharedBlocks() && !reply.getSharedOnlyWithEndedSessions(),
-          reply.getBlocksOfSoleWritersList());
+          reply.getBlocksOfSoleWritersList(),
+          reply.getUnrecordedVolumesList());
     }
   }
 

@@ -268,12 +268,20 @@ final class BlockMerger {
       return null;
     }
     int group = store.meta().groupOf(inode);
+    boolean changesData =
+        pages.touches(block.fileBlock()) && pages.touchesBefore(block.fileBlock(), base.length());
     for (int attempt = 0; attempt < 2; attempt++) {
       WriteIntents.Permit permit =
           store
               .intents()
               .permitOverwrite(
-                  group, block.range(), List::of, inode, base, kind != Overwrite.WHOLE);
+                  group,
+                  block.range(),
+                  List::of,
+                  inode,
+                  base,
+                  kind != Overwrite.WHOLE,
+                  changesData);
       if (permit.allows(kind, block.range())) {
         written.holdUntilCommit(permit);
         return permit;

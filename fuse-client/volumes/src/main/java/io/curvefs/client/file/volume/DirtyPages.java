@@ -314,6 +314,13 @@ final class DirtyPages {
     return page != null && (page.isAllWritten() || !dirtyRangesOf(block).isEmpty());
   }
 
+  /** Whether a dirty block has a dirty byte below a file offset. */
+  boolean touchesBefore(long block, long end) {
+    long page = block / PAGE_BLOCKS * PAGE_BYTES;
+    return (block + 1) * BLOCK <= end
+        || dirtyRangesOf(block).stream().anyMatch(range -> page + range.from() < end);
+  }
+
   /** Copies the dirty data within a range. */
   void copy(long offset, int length, List<CopiedRange> into) {
     pages

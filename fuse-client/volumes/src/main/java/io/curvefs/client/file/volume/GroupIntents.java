@@ -84,17 +84,17 @@ final class GroupIntents {
     this.endedAt = nanoTime.getAsLong();
   }
 
-  /** Creates an intent for the caller to send, and later to {@link #release}. */
-  synchronized Intent create(boolean isUnanswered) {
+  /**
+   * Creates an intent for the caller to send, and later to {@link #release}.
+   *
+   * @param purpose has the fields that say what the intent allows
+   */
+  synchronized Intent create(WriteIntent purpose) {
     int slot = slots.nextClearBit(0);
     slots.set(slot);
     Intent intent =
         new Intent(
-            template.toBuilder()
-                .setSlot(slot)
-                .setSerial(++lastSerial)
-                .setUnanswered(isUnanswered)
-                .build(),
+            template.toBuilder().mergeFrom(purpose).setSlot(slot).setSerial(++lastSerial).build(),
             nanoTime.getAsLong());
     intents.put(lastSerial, intent);
     return intent;
@@ -155,6 +155,11 @@ final class GroupIntents {
         && stored.stream().noneMatch(intent -> Objects.requireNonNull(intent.reply).hasLiveRival());
   }
 
+  /** Whether some of these were asked for a change of a part of a block. */
+  synchronized boolean haveParts(List<Intent> stored) {
+    return stored.stream().anyMatch(intent -> !intent.isOfWholeBlocks);
+  }
+
   /** Makes later writes to these blocks store a new intent. */
   synchronized void forget(List<BlockRange> ranges) {
     ranges.forEach(usable::remove);
@@ -177,6 +182,21 @@ final class GroupIntents {
       }
     }
     usable.removeIf(intent -> intent.session == null);
+  }
+
+  /**
+   * Stops the use of the intents that allow overwrites and are older than a backup.
+   *
+   * @return whether there are any, so that the backup waits for their end
+   */
+  synchronized boolean retireBefore(long backup) {
+    List<Intent> older =
+        intents.values().stream()
+            .filter(one -> one.message.getMayOverwrite() && one.message.getBackup() < backup)
+            .toList();
+    older.forEach(intent -> intent.session = null);
+    usable.removeIf(intent -> intent.session == null);
+    return !older.isEmpty();
   }
 
   /** Whether enough time has passed since the last {@link #ended} to spend another log entry. */

@@ -25,10 +25,10 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Stores write intents in the metaservers, and lists and releases the space that they hold.
+ * Lists and releases the space that write intents hold.
  * Thread-safe.
  */
-public final class HeldSpaceClient implements WriteIntentStore {
+public final class HeldSpaceClient {
 
   /** For requests that are repeated later anyway. */
   private static final Duration TIMEOUT = Duration.ofSeconds(10);
@@ -39,20 +39,8 @@ public final class HeldSpaceClient implements WriteIntentStore {
     this.meta = meta;
   }
 
-  @Override
-  public StoredIntent put(int group, WriteIntent intent, @Nullable IntentBasis basis)
-      throws ErrorCodeException {
-    return meta.space().putIntent(new RaftGroupId(group), intent, basis);
-  }
-
-  @Override
-  public void end(int group, EndWriteIntents end) throws ErrorCodeException {
+  void end(int group, EndWriteIntents end) throws ErrorCodeException {
     meta.space().endIntents(new RaftGroupId(group), end, Deadline.in(meta.scheduler(), TIMEOUT));
-  }
-
-  @Override
-  public boolean isCurrent(SessionId session) {
-    return meta.space().isCurrent(session);
   }
 
   /** Returns the space that is held, by host. */

@@ -326,7 +326,9 @@ final class PageFlusher {
     if (!changesParts && LongStream.range(run.fileBlock(), endBlock).noneMatch(isWhole)) {
       return block -> false;
     }
-    WriteIntents.Permit permit = permit(run, place.ownership, place.version, changesParts);
+    boolean changesData = run.fileBlock() < endBlock && changesData(run, place.version);
+    WriteIntents.Permit permit =
+        permit(run, place.ownership, place.version, changesParts, changesData);
     LongPredicate isAllowed =
         block -> permit.allows(kind.apply(block), run.part(block, block + 1).range());
     if (!changesParts) {
@@ -475,13 +477,14 @@ final class PageFlusher {
       throws IOException {
     writes.awaitSlot(); // this wait may leave the lease in doubt or the mapping expired
     ownership.await(store); // wait here rather than on a shared transfer thread
-    permit(run, ownership, of, false)
+    boolean changesData = ownership.session == null && of != null && changesData(run, of);
+    permit(run, ownership, of, false, changesData)
         .close(); // likewise, and parallel transfers then share one intent
     WritableParts known = refreshed(run, new WritableParts(List.of(run), ownership, of));
     written.unflushed().add(store.devices(), run.range());
     writes.submit(
         () -> {
-          try (WriteIntents.Permit permit = permit(run, ownership, of, false)) {
+          try (WriteIntents.Permit permit = permit(run, ownership, of, false, changesData)) {
             ownership.await(store); // the lease may have come into doubt while queued
             ownership.check(store);
             if (ownership.session == null) {
@@ -501,11 +504,16 @@ final class PageFlusher {
         });
   }
 
+  private boolean changesData(BlockRun run, BlockMapCache.FileVersion version) {
+    return pages.touchesBefore(run.fileBlock(), version.length());
+  }
+
   private WriteIntents.Permit permit(
       BlockRun run,
       BlockOwnership ownership,
       BlockMapCache.@Nullable FileVersion of,
-      boolean changesParts)
+      boolean changesParts,
+      boolean changesData)
       throws ErrorCodeException {
     int group = store.meta().groupOf(inode);
     return ownership.session != null
@@ -518,6 +526,7 @@ final class PageFlusher {
                 () -> committed.blocksNear(run.fileBlock()),
                 inode,
                 Objects.requireNonNull(of),
-                changesParts);
+                changesParts,
+                changesData);
   }
 }

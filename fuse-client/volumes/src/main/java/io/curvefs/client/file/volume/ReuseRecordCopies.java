@@ -74,6 +74,9 @@ record ReuseRecordCopies(BlockDevice device, Volume volume, ReuseSlot slot) {
         .put(encoded);
     for (int copy = 0; copy < 2; copy++) {
       long epoch = device.epoch();
+      if (read().getRecord().getGeneration() > record.getGeneration()) {
+        throw new IOException("a later leader has written the reuse record");
+      }
       if (!mayStart.getAsBoolean()) {
         throw new IOException("the time for writing the reuse record has passed");
       }

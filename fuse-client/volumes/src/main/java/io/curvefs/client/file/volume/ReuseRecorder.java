@@ -61,7 +61,7 @@ final class ReuseRecorder {
         var unused = run(new RaftGroupId(group), true);
       }
     } catch (IOException e) {
-      log.debug("group {}: released blocks are recorded later: {}", group, e.getMessage());
+      log.debug("group {}: the reuse records are written later: {}", group, e.getMessage());
     }
   }
 
@@ -119,7 +119,7 @@ final class ReuseRecorder {
     return false;
   }
 
-  private Set<Integer> workingVolumes() {
+  Set<Integer> workingVolumes() {
     Set<Integer> working = new TreeSet<>(devices.reachableVolumes());
     working.removeAll(devices.failedVolumes());
     return working;

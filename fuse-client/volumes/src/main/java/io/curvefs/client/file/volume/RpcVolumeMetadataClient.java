@@ -63,7 +63,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   RpcVolumeMetadataClient(
       NamespaceClient namespace, MetaClient meta, VolumeDevices devices, WriteIntentKeeper keeper) {
     this.keeper = keeper;
-    this.reuse = new ReuseRecorder(meta, devices);
+    this.reuse = keeper.reuse();
     this.namespace = namespace;
     this.meta = meta;
     this.space = meta.space();

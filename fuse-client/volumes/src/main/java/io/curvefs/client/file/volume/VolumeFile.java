@@ -473,9 +473,11 @@ final class VolumeFile implements FileIo {
     ConflictBackoff backoff = new ConflictBackoff(inode, store.scheduler());
     while (true) {
       boolean zeroed = false;
+      WriteIntents.Permit cut = null;
       try {
         if (set.getLength() > 0) {
           set.setBasedOn(zeroPastEof(set.getLength()));
+          cut = permitCut(set.getLength());
         } else { // needs no block map, which a file with lost blocks does not have
           committed.invalidate();
         }
@@ -488,8 +490,37 @@ final class VolumeFile implements FileIo {
         } else {
           backoff.onConflict(e);
         }
+      } finally {
+        if (cut != null) {
+          cut.close();
+        }
       }
     }
+  }
+
+  /**
+   * Declares a truncation within a block as an overwrite, because appends will replace the rest of
+   * that block in place. Returns null for any other change of the length.
+   */
+  private WriteIntents.@Nullable Permit permitCut(long newLength) throws IOException {
+    FileVersion now = committed.version();
+    if (newLength % BLOCK == 0 || newLength >= now.length()) {
+      return null;
+    }
+    long last = newLength / BLOCK;
+    BlockRun block = committed.locate(last, last + 1).runs().get(0);
+    return block.isHole()
+        ? null
+        : store
+            .intents()
+            .permitOverwrite(
+                store.meta().groupOf(inode),
+                block.range(),
+                List::of,
+                inode,
+                now,
+                /* changesParts= */ false,
+                /* changesData= */ true);
   }
 
   @Override

@@ -35,6 +35,7 @@ final class WriteIntentKeeper implements AutoCloseable, HandoverParticipant {
   private final HostIdentity host;
   private final Scheduler scheduler;
   private final HeldSpaceClient held;
+  private final ReuseRecorder reuse;
   private final WriteIntents intents;
   private final ScheduledExecutorService thread;
   private final AtomicBoolean isOutOfSpace = new AtomicBoolean();
@@ -50,6 +51,7 @@ final class WriteIntentKeeper implements AutoCloseable, HandoverParticipant {
     this.host = host;
     this.scheduler = meta.scheduler();
     this.held = new HeldSpaceClient(meta);
+    this.reuse = new ReuseRecorder(meta, devices);
     WriteIntent template =
         WriteIntent.newBuilder()
             .setWriter(scheduler.random().nextLong())
@@ -61,7 +63,7 @@ final class WriteIntentKeeper implements AutoCloseable, HandoverParticipant {
             .build();
     this.intents =
         new WriteIntents(
-            held,
+            new RpcWriteIntentStore(meta, held, reuse),
             devices,
             meta.state(),
             template,
@@ -70,6 +72,10 @@ final class WriteIntentKeeper implements AutoCloseable, HandoverParticipant {
     this.thread = scheduler.newScheduledPool("volume-intents", 1);
     this.nextCheckAt = scheduler.nanoTime();
     this.nextReportAt = nextCheckAt;
+  }
+
+  ReuseRecorder reuse() {
+    return reuse;
   }
 
   WriteIntents intents() {

@@ -15,7 +15,8 @@ import org.jspecify.annotations.Nullable;
 interface WriteIntentStore {
 
   /**
-   * Stores an intent.
+   * Stores an intent. If it allows overwrites, the reuse records of all working volumes list its
+   * file afterwards, where that is needed.
    *
    * @param basis null unless the blocks belong to a file
    */
@@ -26,4 +27,7 @@ interface WriteIntentStore {
 
   /** Whether the session's lease is certainly valid now. Never waits. */
   boolean isCurrent(SessionId session);
+
+  /** Returns the hold of the newest backup that is known to be in progress, or 0. Never waits. */
+  long backupInProgress();
 }

@@ -43,6 +43,10 @@ import org.slf4j.LoggerFactory;
  * it, the metaservers have an intent for those blocks. An unanswered write gets an intent for
  * exactly its blocks, before the wider one under which it started may end. The {@link MountState}
  * lets the next worker do the same for the writes that were in flight at a crash.
+ *
+ * <p>Committed bytes change in place only under an intent with {@code may_overwrite}, so that a
+ * restore knows of it. An intent for reserved blocks allows that too, for the time after their
+ * commit, unless a backup is in progress: the restore would fail the files that got those blocks.
  */
 final class WriteIntents {
   private static final Logger log = LoggerFactory.getLogger(WriteIntents.class);
@@ -123,6 +127,17 @@ final class WriteIntents {
         });
   }
 
+  private WriteIntent ofReservedBlocks() {
+    return WriteIntent.newBuilder().setMayOverwrite(store.backupInProgress() == 0).build();
+  }
+
+  private WriteIntent ofFileBlocks(boolean overwrites) {
+    return WriteIntent.newBuilder()
+        .setMayOverwrite(overwrites)
+        .setBackup(overwrites ? store.backupInProgress() : 0)
+        .build();
+  }
+
   /** Sends a reservation. */
   @FunctionalInterface
   interface ReservationSender {
@@ -133,7 +148,7 @@ final class WriteIntents {
   VolumeMetadataClient.BlockGrant reserve(
       int group, Reserve.Builder reserve, ReservationSender sender) throws ErrorCodeException {
     try (Permit permit = new Permit(group)) {
-      Intent intent = permit.create();
+      Intent intent = permit.create(ofReservedBlocks());
       VolumeMetadataClient.BlockGrant grant = sender.send(reserve.setIntent(intent.message));
       of(group)
           .stored(
@@ -164,45 +179,47 @@ final class WriteIntents {
    */
   Permit permit(int group, BlockRange range, Supplier<List<BlockRange>> nearby)
       throws ErrorCodeException {
-    return permit(group, range, nearby, null);
+    Permit permit = new Permit(group);
+    permit.intents = of(group).acquire(range, store::isCurrent);
+    if (permit.intents.isEmpty()) {
+      permit.share(range, nearby.get(), ofReservedBlocks(), null);
+    }
+    return permit;
   }
 
-  /** Like {@link #permit}, for blocks that were found in a version of a file. */
+  /**
+   * Like {@link #permit}, for blocks that were found in a version of a file.
+   *
+   * @param changesData false if all bytes below that version's length stay, as in an append
+   */
   Permit permitOverwrite(
       int group,
       BlockRange range,
       Supplier<List<BlockRange>> nearby,
       InodeId inode,
       BlockMapCache.FileVersion version,
-      boolean changesParts)
+      boolean changesParts,
+      boolean changesData)
       throws ErrorCodeException {
+    Permit permit = new Permit(group);
+    List<Intent> known = of(group).acquire(range, store::isCurrent);
+    boolean mayOverwrite =
+        !known.isEmpty() && known.stream().allMatch(intent -> intent.message.getMayOverwrite());
+    boolean lacksGrant = changesParts && of(group).areOnlyOfWholeBlocks(known);
+    if (!known.isEmpty() && !lacksGrant && (mayOverwrite || !changesData)) {
+      permit.intents = known;
+      return permit;
+    }
+    // The new intent keeps the rights of those that it replaces, or two kinds would alternate.
+    boolean needsGrant = changesParts || of(group).haveParts(known);
+    known.forEach(of(group)::release);
     IntentBasis basis =
         IntentBasis.newBuilder()
             .setInode(inode.value())
             .setDataVersion(version.dataVersion())
-            .setWholeBlocks(!changesParts)
+            .setWholeBlocks(!needsGrant)
             .build();
-    return permit(group, range, nearby, basis);
-  }
-
-  private Permit permit(
-      int group, BlockRange range, Supplier<List<BlockRange>> nearby, @Nullable IntentBasis basis)
-      throws ErrorCodeException {
-    Permit permit = new Permit(group);
-    permit.intents = of(group).acquire(range, store::isCurrent);
-    if (basis != null
-        && !basis.getWholeBlocks()
-        && of(group).areOnlyOfWholeBlocks(permit.intents)) {
-      permit.intents.forEach(of(group)::release);
-      permit.intents = List.of();
-    }
-    if (permit.intents.isEmpty()) {
-      List<BlockRange> ranges = new ArrayList<>(nearby.get());
-      ranges.add(range);
-      StoredIntent reply = permit.declare(ranges, basis);
-      of(group)
-          .stored(permit.intents.get(0), reply, ranges, basis != null && basis.getWholeBlocks());
-    }
+    permit.share(range, nearby.get(), ofFileBlocks(changesData || mayOverwrite), basis);
     return permit;
   }
 
@@ -212,7 +229,7 @@ final class WriteIntents {
    */
   Permit permitOnce(int group, List<BlockRange> ranges) throws ErrorCodeException {
     Permit permit = new Permit(group);
-    permit.declare(ranges, null);
+    permit.declare(ranges, WriteIntent.getDefaultInstance(), null);
     return permit;
   }
 
@@ -248,16 +265,35 @@ final class WriteIntents {
       }
     }
 
-    private Intent create() {
-      intents = List.of(of(group).create(false));
+    private Intent create(WriteIntent purpose) {
+      intents = List.of(of(group).create(purpose));
       return intents.get(0);
     }
 
+    /** Stores an intent that later writes may use too. */
+    private void share(
+        BlockRange range, List<BlockRange> nearby, WriteIntent purpose, @Nullable IntentBasis basis)
+        throws ErrorCodeException {
+      List<BlockRange> ranges = new ArrayList<>(nearby);
+      ranges.add(range);
+      StoredIntent reply = declare(ranges, purpose, basis);
+      ranges.removeIf(some -> reply.unrecordedVolumes().contains(some.volume().value()));
+      of(group).stored(intents.get(0), reply, ranges, basis != null && basis.getWholeBlocks());
+      if (reply.unrecordedVolumes().contains(range.volume().value())) {
+        close();
+        throw new ErrorCodeException(
+            ErrorCode.UNREACHABLE,
+            "volume %d cannot be reached, so an overwrite cannot be recorded on it"
+                .formatted(range.volume().value()));
+      }
+    }
+
     @CanIgnoreReturnValue
-    private StoredIntent declare(List<BlockRange> ranges, @Nullable IntentBasis basis)
+    private StoredIntent declare(
+        List<BlockRange> ranges, WriteIntent purpose, @Nullable IntentBasis basis)
         throws ErrorCodeException {
       try {
-        return put(group, create(), ranges, basis);
+        return put(group, create(purpose), ranges, basis);
       } catch (ErrorCodeException e) {
         close();
         throw e;
@@ -367,7 +403,8 @@ final class WriteIntents {
       }
     }
     of(group).retire(isStopped);
-    if (isStopped || of(group).isEndDue()) {
+    boolean delaysBackup = of(group).retireBefore(store.backupInProgress());
+    if (isStopped || delaysBackup || of(group).isEndDue()) {
       endUnused(group);
     }
   }
@@ -378,7 +415,7 @@ final class WriteIntents {
       write.intents.forEach(group::release);
       unanswered.remove(write);
     } else if (!write.hasOwnIntent) {
-      Intent own = group.create(true);
+      Intent own = group.create(WriteIntent.newBuilder().setUnanswered(true).build());
       try {
         var unused = put(write.group, own, List.of(write.range), null);
       } catch (ErrorCodeException e) {

@@ -26,6 +26,7 @@ final class FakeWriteIntentStore implements WriteIntentStore {
   volatile SessionId session = new SessionId(1);
   volatile Predicate<IntentBasis> isOutdated = basis -> false;
   volatile boolean isReachable = true;
+  volatile long backup;
   final AtomicInteger requests = new AtomicInteger();
 
   private void request() throws ErrorCodeException {
@@ -61,7 +62,13 @@ final class FakeWriteIntentStore implements WriteIntentStore {
         live.stream()
             .filter(other -> !ofWholeBlocks.contains(other))
             .flatMap(other -> other.getRangesList().stream())
-            .toList());
+            .toList(),
+        List.of());
+  }
+
+  @Override
+  public long backupInProgress() {
+    return backup;
   }
 
   private static Stream<BlockRange> ranges(WriteIntent intent) {

@@ -84,6 +84,16 @@ class ReuseRecordCopiesTest {
   }
 
   @Test
+  void the_record_of_a_deposed_leader_does_not_replace_a_later_one() throws IOException {
+    copies.write(RECORD, () -> true);
+    copies.write(RECORD, () -> true);
+
+    assertThatThrownBy(() -> copies.write(RECORD.toBuilder().setGeneration(1).build(), () -> true))
+        .hasMessageContaining("a later leader");
+    assertThat(copies.read().getRecord()).isEqualTo(RECORD);
+  }
+
+  @Test
   void a_torn_first_write_and_the_record_of_an_earlier_format_count_as_none() throws IOException {
     Iterator<Boolean> inTime = List.of(true, false).iterator();
     assertThatThrownBy(() -> copies.write(RECORD, inTime::next)).hasMessageContaining("has passed");
