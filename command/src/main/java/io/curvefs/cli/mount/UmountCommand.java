@@ -60,6 +60,9 @@ public final class UmountCommand implements Callable<Integer> {
   /** Whether the mount responds to control requests. It does not during a metaserver outage. */
   private boolean isResponsive;
 
+  /** Why the mount can never upload its journal, with the fix. */
+  private Optional<String> permanentFailure = Optional.empty();
+
   /** Runs the command without options. */
   public static void unmount(Path directory) throws Exception {
     UmountCommand command = new UmountCommand();
@@ -86,6 +89,7 @@ public final class UmountCommand implements Callable<Integer> {
       return 0;
     }
     Optional<ProcessHandle> process = worker.map(MountSupervisor::orSelf);
+    permanentFailure = MountControlClient.of(mounted).permanentFailure();
     Optional<MountControlClient.BacklogStatus> staged = journalStatus(absolute);
     if (!mounted.isRootMount()) {
       unmountSubdirectory(absolute, staged);
@@ -116,7 +120,7 @@ public final class UmountCommand implements Callable<Integer> {
               + " is unmounted, but its process is not visible from here: it may still be"
               + " writing to the object store");
     }
-    if (!journals.isEmpty() && staged.isEmpty()) {
+    if (!journals.isEmpty() && staged.isEmpty() && permanentFailure.isEmpty()) {
       awaitUnresponsiveProcess(mounted, process.get(), journals);
     } else {
       await(mounted, process.get(), SECONDS_MAX);
@@ -163,7 +167,7 @@ public final class UmountCommand implements Callable<Integer> {
   private boolean detach(Path mountPoint, Optional<ProcessHandle> process)
       throws IOException, InterruptedException {
     Optional<MountControlClient.MountReference> held =
-        isResponsive
+        isResponsive && permanentFailure.isEmpty()
             ? Optional.of(MountControlClient.containing(mountPoint).hold())
             : Optional.empty();
     try {
@@ -262,7 +266,7 @@ public final class UmountCommand implements Callable<Integer> {
   }
 
   /**
-   * Waits before the unmount until the journal is uploaded.
+   * Waits before the unmount until the journal is uploaded, or the mount can never upload it.
    *
    * @return the last status that the mount reported
    */
@@ -272,7 +276,7 @@ public final class UmountCommand implements Callable<Integer> {
     long begun = System.nanoTime();
     long notice = begun + TimeUnit.SECONDS.toNanos(NOTICE_SECONDS);
     MountControlClient.BacklogStatus left = first;
-    while (left.bytes() > 0) {
+    while (left.bytes() > 0 && permanentFailure.isEmpty()) {
       long now = System.nanoTime();
       if (now - begun > TimeUnit.SECONDS.toNanos(waitSecondsMax)) {
         throw new IOException(
@@ -290,7 +294,10 @@ public final class UmountCommand implements Callable<Integer> {
         System.err.println("curvefs: uploading, " + describe(left) + " remain");
       }
       TimeUnit.MILLISECONDS.sleep(POLL_INTERVAL.toMillis());
-      left = refreshStatus(mountPoint, left);
+      permanentFailure = MountControlClient.containing(mountPoint).permanentFailure();
+      if (permanentFailure.isEmpty()) {
+        left = refreshStatus(mountPoint, left);
+      }
     }
     return left;
   }
@@ -354,8 +361,9 @@ public final class UmountCommand implements Callable<Integer> {
     }
     String left =
         ("%s bytes remain in %s; other hosts cannot read their files until the next mount of this file"
-                + " system on this host has uploaded them")
-            .formatted(bytes, directories);
+                    + " system on this host has uploaded them")
+                .formatted(bytes, directories)
+            + permanentFailure.map(cause -> ". This mount could not, because " + cause).orElse("");
     if (!noWait) {
       throw new IOException(mountPoint + " is unmounted, but " + left);
     }

@@ -22,6 +22,8 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Random;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
@@ -156,6 +158,29 @@ class RestoredMetadataTest {
 
     assertThat(Shell.bash(bob.root(), "find . -type f")).isEmpty();
     assertThat(ann.log()).contains("returned to an earlier state");
+  }
+
+  @Test
+  void a_mount_that_has_seen_a_later_state_unmounts_at_once_and_keeps_its_journal()
+      throws IOException {
+    cluster.createFileSystem(Storage.BUCKET, "staged");
+    Mount mount = cluster.mount("staged", "writeback");
+    withStoppedMetaserver("cp -a metaserver-1 copy");
+    cluster.s3().signal("STOP");
+    byte[] saved = write(mount.path("saved"));
+    withStoppedMetaserver(PUT_BACK);
+    Await.until(
+        "the refusal", Duration.ofSeconds(60), () -> mount.log().contains("an earlier state"));
+    cluster.s3().signal("CONT");
+
+    Shell.Result umount = mount.tryUnmount();
+
+    assertThat(umount.exit()).isOne();
+    assertThat(umount.err())
+        .contains("is unmounted, but", "bytes remain in", "an earlier state", "cluster rebuild");
+    Matcher left = Pattern.compile("(\\d+) bytes remain").matcher(umount.err());
+    assertThat(left.find()).isTrue();
+    assertThat(Long.parseLong(left.group(1))).isGreaterThanOrEqualTo(saved.length);
   }
 
   private static void requireAll(Map<String, byte[]> written, Mount... mounts) throws IOException {

@@ -14,7 +14,9 @@ import io.curvefs.runtime.metrics.MetricsEndpoint;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.util.Optional;
 import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 import java.util.zip.GZIPOutputStream;
 import org.jspecify.annotations.Nullable;
 
@@ -27,6 +29,7 @@ public final class MountControlHandler implements ControlXattrs {
   private final String bucket;
   private final String accessLog;
   private final BooleanSupplier isAuthenticated;
+  private final Supplier<Optional<String>> permanentFailure;
 
   private final PrometheusMeterRegistry registry;
   private final ActivitySampler activity;
@@ -57,6 +60,7 @@ public final class MountControlHandler implements ControlXattrs {
       String bucket,
       String accessLog,
       BooleanSupplier isAuthenticated,
+      Supplier<Optional<String>> permanentFailure,
       PrometheusMeterRegistry registry,
       ActivitySampler activity,
       UploadBacklog backlog,
@@ -69,6 +73,7 @@ public final class MountControlHandler implements ControlXattrs {
     this.bucket = bucket;
     this.accessLog = accessLog;
     this.isAuthenticated = isAuthenticated;
+    this.permanentFailure = permanentFailure;
     this.registry = registry;
     this.activity = activity;
     this.backlog = backlog;
@@ -100,6 +105,7 @@ public final class MountControlHandler implements ControlXattrs {
       case MountProtocol.BUCKET -> ByteString.copyFromUtf8(bucket);
       case MountProtocol.ACCESS_LOG -> ByteString.copyFromUtf8(accessLog);
       case AUTHENTICATED -> isAuthenticated.getAsBoolean() ? ByteString.EMPTY : null;
+      case FAILURE -> permanentFailure.get().map(ByteString::copyFromUtf8).orElse(null);
       case MountProtocol.STATS -> {
         StringBuilder text = new StringBuilder();
         MeterValues.of(registry)

@@ -9,9 +9,11 @@ import io.curvefs.runtime.libc.LibC;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -50,6 +52,8 @@ public final class MountProcess implements AutoCloseable {
    */
   private final AtomicBoolean leaveBacklog;
 
+  private final Supplier<Optional<String>> permanentFailure;
+
   private volatile boolean hasSavedAll;
 
   MountProcess(
@@ -62,7 +66,8 @@ public final class MountProcess implements AutoCloseable {
       FileIoProvider data,
       DirtyMemoryLimiter writeBuffer,
       MountResources resources,
-      AtomicBoolean leaveBacklog) {
+      AtomicBoolean leaveBacklog,
+      Supplier<Optional<String>> permanentFailure) {
     this.mountPoint = mountPoint;
     this.entry = entry;
     this.succession = succession;
@@ -72,6 +77,7 @@ public final class MountProcess implements AutoCloseable {
     this.data = data;
     this.resources = resources;
     this.leaveBacklog = leaveBacklog;
+    this.permanentFailure = permanentFailure;
     this.finalFlush =
         new UnmountFlusher(this::flushAll, writeBuffer::bytesUsed, FLUSH_STALL_TIMEOUT);
   }
@@ -191,13 +197,14 @@ public final class MountProcess implements AutoCloseable {
   }
 
   /**
-   * Uploads the journal's backlog unless it is to be left for the next mount, and logs what
-   * remains.
+   * Uploads the journal's backlog unless it is to be left for the next mount or cannot be
+   * committed, and logs what remains.
    */
   private void uploadBacklog() {
     long deadline = System.nanoTime() + UPLOAD_TIMEOUT.toNanos();
     try {
       while (!leaveBacklog.get()
+          && permanentFailure.get().isEmpty()
           && System.nanoTime() < deadline
           && !data.backlog().awaitUploaded(UPLOAD_POLL_INTERVAL)) {}
     } catch (InterruptedException e) {

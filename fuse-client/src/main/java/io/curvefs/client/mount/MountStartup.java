@@ -237,7 +237,8 @@ public final class MountStartup {
         data.path().fileIoProvider(),
         data.writeBuffer(),
         resources,
-        leaveBacklog);
+        leaveBacklog,
+        meta::permanentFailure);
   }
 
   private void serveMetrics(Path mountPointAsGiven) throws IOException {
@@ -347,6 +348,7 @@ public final class MountStartup {
             path.location(),
             accessLog == null ? "" : accessLog.file().toString(),
             meta::isAuthenticated,
+            meta::permanentFailure,
             registry,
             new ActivitySampler(
                 jobs,

@@ -265,9 +265,26 @@ public final class MountControlClient {
     }
   }
 
+  /** Returns the cause and the fix if the mount says that it fails all calls until its unmount. */
+  public Optional<String> permanentFailure() {
+    try {
+      byte[] cause =
+          new ControlChannel(root, errno -> new IOException("errno " + errno))
+              .get(ControlXattrs.FAILURE);
+      return Optional.of(new String(cause, StandardCharsets.UTF_8));
+    } catch (IOException e) {
+      return Optional.empty();
+    }
+  }
+
   IOException failure(int errno) {
     if (errno == NOT_CONNECTED) {
       return new DeadMountException(root);
+    }
+    Optional<String> cause = errno == Errno.EIO ? permanentFailure() : Optional.empty();
+    if (cause.isPresent()) {
+      return new AttributeException(
+          "the mount at " + root + " fails all calls, because " + cause.get(), errno);
     }
     if (errno == Errno.EACCES || errno == Errno.EPERM) {
       String more =

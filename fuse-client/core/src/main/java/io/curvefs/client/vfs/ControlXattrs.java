@@ -47,6 +47,9 @@ public interface ControlXattrs {
   /** Exists, with an empty value, if the mount has authenticated to its cluster with a token. */
   String AUTHENTICATED = "system.curvefs.authenticated";
 
+  /** Exists if the mount fails all calls until it is unmounted, and has the cause and the fix. */
+  String FAILURE = "system.curvefs.failure";
+
   /** The version and commit of the mount's worker. */
   String VERSION = "system.curvefs.version";
 

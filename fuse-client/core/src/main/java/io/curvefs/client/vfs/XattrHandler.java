@@ -72,6 +72,7 @@ public final class XattrHandler {
         || text.startsWith(ControlXattrs.ACTIVITY)
         || text.equals(ControlXattrs.LOCATION)
         || text.equals(ControlXattrs.AUTHENTICATED)
+        || text.equals(ControlXattrs.FAILURE)
         || text.equals(ControlXattrs.VERSION)
         || text.equals(ControlXattrs.TREE_ADMIN_TICKET)
         || (isRoot && text.equals(ControlXattrs.METRICS))

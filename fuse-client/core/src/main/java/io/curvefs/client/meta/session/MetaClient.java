@@ -86,6 +86,7 @@ public final class MetaClient implements AutoCloseable {
   /** Null if this client does not use leases. */
   private final @Nullable MetadataLeaseRenewer leaseRenewer;
 
+  private final SeenHistory seenHistory;
   private final LeaderClient leaders;
   private final MetadataReader reads;
   private final MutationSender mutations;
@@ -133,9 +134,8 @@ public final class MetaClient implements AutoCloseable {
     this.timer = scheduler.newScheduledPool("meta-timer", 1);
     this.routes = new MountRoutingTable(servers);
     this.clock = new ClusterClock(scheduler, new ServerTimeClient(rpc, routes)::ask);
-    RpcTransport checked =
-        new HistoryCheckingTransport(
-            rpc, new SeenHistory(state, this::onHistoryLost), this::fetchRouting);
+    this.seenHistory = new SeenHistory(state, this::onHistoryLost);
+    RpcTransport checked = new HistoryCheckingTransport(rpc, seenHistory, this::fetchRouting);
     this.leaders =
         new LeaderClient(
             new PollSharingTransport(checked, timer), routes::members, routes::has, timer);
@@ -227,6 +227,13 @@ public final class MetaClient implements AutoCloseable {
             .setCluster(ClusterIdTag.of(cluster()))
             .setGetRouting(GetRouting.newBuilder().setFileSystem(fileSystem().getName())),
         LeaderClient.ATTEMPT_TIMEOUT);
+  }
+
+  /** Returns the cause and the fix if all requests fail until the next mount. Never waits. */
+  public Optional<String> permanentFailure() {
+    return seenHistory.isLost()
+        ? Optional.of(SeenHistory.LOST_MESSAGE)
+        : sessions.permanentFailure();
   }
 
   private void onHistoryLost() {

@@ -28,6 +28,10 @@ import org.slf4j.LoggerFactory;
 final class SeenHistory {
   private static final Logger log = LoggerFactory.getLogger(SeenHistory.class);
 
+  static final String LOST_MESSAGE =
+      "the metaservers have returned to an earlier state than this mount has seen: stop them, run"
+          + " 'curvefs cluster rebuild', and only then mount it again";
+
   /** The words of {@link RecordKind#ERA}. */
   private static final int RESTORED_MILLIS = 0;
 
@@ -115,10 +119,7 @@ final class SeenHistory {
 
   /** Has the code with which a mount fails its calls instead of waiting. */
   static ErrorCodeException lostError() {
-    return new ErrorCodeException(
-        ErrorCode.NO_SUCH_FILE_SYSTEM,
-        "the metaservers have returned to an earlier state than this mount has seen: unmount it"
-            + " and mount it again");
+    return new ErrorCodeException(ErrorCode.NO_SUCH_FILE_SYSTEM, LOST_MESSAGE);
   }
 
   void record(Era requestedIn, HistoryPosition position) {

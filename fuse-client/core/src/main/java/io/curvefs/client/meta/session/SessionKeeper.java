@@ -17,6 +17,7 @@ import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
@@ -563,6 +564,13 @@ public final class SessionKeeper implements AutoCloseable {
         changes.signalAll();
       }
     }
+  }
+
+  /** Returns why no request can succeed, if the cluster lacks the file system as it was seen. */
+  synchronized Optional<String> permanentFailure() {
+    return Optional.ofNullable(fatalError)
+        .filter(error -> error.errorCode() == ErrorCode.NO_SUCH_FILE_SYSTEM)
+        .map(ErrorCodeException::getMessage);
   }
 
   private CompletableFuture<CoordinateReply> sendHeartbeat(SessionId id, Deadline deadline) {
