@@ -25,6 +25,7 @@ import io.curvefs.proto.BlockGroupUsage;
 import io.curvefs.proto.Discards;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GetDiscards;
+import io.curvefs.proto.GetHeldSpace;
 import io.curvefs.proto.GetSpace;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
@@ -98,13 +99,7 @@ final class SpaceQueryService {
       return group
           .barrier(leadership)
           .thenApplyAsync(
-              passed ->
-                  ReadReply.newBuilder()
-                      .addAllWriterHolds(
-                          WriteIntentRows.holds(
-                              group.rows(), fileSystem, request.getGetHeldSpace()))
-                      .build(),
-              readers);
+              passed -> heldSpace(group.rows(), fileSystem, request.getGetHeldSpace()), readers);
     }
     GetSpace get = request.getGetSpace();
     return group
@@ -135,6 +130,16 @@ final class SpaceQueryService {
       var unused = placement.fileSystem(fileSystem);
     }
     return new LostBlockFilter(records, group.recordsReuse() ? uncompared : List.of());
+  }
+
+  private static ReadReply heldSpace(RowView rows, int fileSystem, GetHeldSpace query) {
+    ReadReply.Builder reply = ReadReply.newBuilder();
+    return query.getFencedHost().isEmpty()
+        ? reply.addAllWriterHolds(WriteIntentRows.holds(rows, fileSystem, query)).build()
+        : reply
+            .setFenceProgress(
+                WriteIntentRows.fenceProgress(rows, fileSystem, query.getFencedHost()))
+            .build();
   }
 
   private CompletableFuture<ReadReply> syncReuse(

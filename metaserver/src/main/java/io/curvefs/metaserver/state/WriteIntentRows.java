@@ -4,6 +4,7 @@ import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.EndWriteIntents;
+import io.curvefs.proto.FenceProgress;
 import io.curvefs.proto.GetHeldSpace;
 import io.curvefs.proto.WriteIntent;
 import io.curvefs.proto.WriterHold;
@@ -15,6 +16,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.TreeSet;
 
 /**
  * The rows that say which volume blocks a write may still reach. An intent names addresses and owns
@@ -117,6 +119,32 @@ public final class WriteIntentRows {
     view.forEachRow(
         RowKeys.withheld(fileSystem), row -> withheld.put(VolumeSpaceRows.blocksOf(row), true));
     return byWriter.values().stream().map(intents -> hold(view, intents, withheld)).toList();
+  }
+
+  /** Returns what keeps the fence of a host from being in force. */
+  public static FenceProgress fenceProgress(RowView view, int fileSystem, String host) {
+    Set<Integer> sessions = new TreeSet<>();
+    BlockRangeMap<Boolean> reachable = new BlockRangeMap<>();
+    view.forEachRow(
+        RowKeys.writeIntents(fileSystem),
+        row -> {
+          WriteIntent intent = row.parse(WriteIntent.parser());
+          addBlocks(intent, reachable);
+          if (intent.getHost().getName().equalsIgnoreCase(host)
+              && !intent.getUnanswered()
+              && ReplyCache.isAdmitted(view, intent.getSession())) {
+            sessions.add(intent.getSession());
+          }
+        });
+    FenceProgress.Builder progress = FenceProgress.newBuilder().addAllSessions(sessions);
+    view.forEachRow(
+        RowKeys.withheld(fileSystem),
+        row -> {
+          BlockRange range = VolumeSpaceRows.blocksOf(row);
+          progress.setUnreleased(
+              progress.getUnreleased() + range.count() - reachable.countWithin(range));
+        });
+    return progress.build();
   }
 
   private static WriterHold hold(

@@ -1,18 +1,15 @@
 package io.curvefs.client.file.volume;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.client.meta.session.BlockReservationClient.StoredIntent;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.RpcFutures;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
-import io.curvefs.id.SessionId;
 import io.curvefs.proto.EndWriteIntents;
+import io.curvefs.proto.FenceProgress;
 import io.curvefs.proto.GetHeldSpace;
-import io.curvefs.proto.IntentBasis;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
-import io.curvefs.proto.WriteIntent;
 import io.curvefs.proto.WriterHold;
 import io.curvefs.runtime.rpc.Deadline;
 import java.time.Duration;
@@ -21,13 +18,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
 import java.util.function.Predicate;
-import org.jspecify.annotations.Nullable;
 
-/**
- * Lists and releases the space that write intents hold.
- * Thread-safe.
- */
+/** Lists and releases the space that write intents hold. Thread-safe. */
 public final class HeldSpaceClient {
 
   /** For requests that are repeated later anyway. */
@@ -52,6 +46,11 @@ public final class HeldSpaceClient {
   @CanIgnoreReturnValue
   public List<HostHold> fence(String host) throws ErrorCodeException {
     return release("", hold -> hold.getHost().getName().equalsIgnoreCase(host));
+  }
+
+  /** Returns what keeps a {@link #fence} from being in force, by Raft group. */
+  public Map<Integer, FenceProgress> fenceProgress(String host) throws ErrorCodeException {
+    return ask(GetHeldSpace.newBuilder().setFencedHost(host), ReadReply::getFenceProgress);
   }
 
   /** Releases the space of this host's earlier boots, and returns it. */
@@ -87,13 +86,17 @@ public final class HeldSpaceClient {
   }
 
   private Map<Integer, List<WriterHold>> holds(String machine) throws ErrorCodeException {
-    Map<Integer, List<WriterHold>> byGroup = new TreeMap<>();
+    return ask(GetHeldSpace.newBuilder().setMachine(machine), ReadReply::getWriterHoldsList);
+  }
+
+  private <T> Map<Integer, T> ask(GetHeldSpace.Builder query, Function<ReadReply, T> part)
+      throws ErrorCodeException {
+    Map<Integer, T> byGroup = new TreeMap<>();
     for (RaftGroupId group : meta.groups()) {
-      ReadRequest.Builder request =
-          ReadRequest.newBuilder().setGetHeldSpace(GetHeldSpace.newBuilder().setMachine(machine));
+      ReadRequest.Builder request = ReadRequest.newBuilder().setGetHeldSpace(query);
       CompletableFuture<ReadReply> reply =
           meta.reads().send(group, request, 0, Deadline.in(meta.scheduler(), TIMEOUT));
-      byGroup.put(group.value(), RpcFutures.await(meta.scheduler(), reply).getWriterHoldsList());
+      byGroup.put(group.value(), part.apply(RpcFutures.await(meta.scheduler(), reply)));
     }
     return byGroup;
   }
