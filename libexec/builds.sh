@@ -30,17 +30,21 @@ record_version() {
 
 # Classes as the JVM keeps them in memory: a process starts in half the time. It does without where this fails.
 archive_classes() {
-  local java archive flags
-  java=$(find_java) || return 0
-  archive=$(class_archive "$java" "$PWD/$build")
+  local java java_version java_release list flags to=$PWD/$build/classes
+  select_java || return 0
   flags=(-XX:+UseSerialGC -XX:TieredStopAtLevel=1 --enable-native-access=ALL-UNNAMED -cp "$PWD/$build/*")
-  cat libexec/classes.txt > "$build/classes/list"
-  {
-    "$java" "${flags[@]}" io.curvefs.cli.classlist.ClassListGenerator "$build/classes/list" "$build"/curvefs-*.jar \
-      && "$java" "${flags[@]}" -Xshare:dump -XX:SharedClassListFile="$build/classes/list" -XX:SharedArchiveFile="$archive"
-  } > "$build/classes/log" 2>&1 \
-    || { rm -f "$archive"; echo "cannot create the class data archive (see $PWD/$build/classes/log): everything works, but starts more slowly" >&2; }
-  rm "$build/classes/list"
+  printf %s "$PWD/$build $java_release" > "$to/origin"
+  cp libexec/{classes,command-classes}.txt "$to"
+  chmod u+w "$to"/*.txt
+  "$java" "${flags[@]}" io.curvefs.cli.classlist.ClassListGenerator "$to"/{classes,command-classes}.txt "$build"/curvefs-*.jar \
+    > "$to/log" 2>&1 || true # the lists are still of use
+  for list in classes command-classes; do
+    # The JDK's own list comes first. Without -Xmixed, the interpreter would generate the code of all lambdas.
+    "$java" "${flags[@]}" -Xshare:dump -Xmixed -XX:ExtraSharedClassListFile="$to/$list.txt" -XX:SharedArchiveFile="$to/$list.jsa" \
+      >> "$to/log" 2>&1 \
+      || { rm -f "$to/$list.jsa"; echo "cannot create a class data archive (see $to/log): everything works, but starts more slowly" >&2; }
+  done
+  rm "$to"/*.txt
 }
 
 # From now on processes start from it.

@@ -6,35 +6,39 @@ if [ "$(locale charmap 2> /dev/null)" != UTF-8 ]; then
 fi
 
 # The checkout or package, wherever the command was linked from.
-CURVEFS_HOME=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
+CURVEFS_HOME=$(readlink -f "${BASH_SOURCE[0]}")
+CURVEFS_HOME=${CURVEFS_HOME%/*/*}
+CURVEFS_HOME=${CURVEFS_HOME:-/}
 # Our jars and those of others. The link is resolved once: a process keeps the build it began with.
 if [ -z "${CURVEFS_LIB:-}" ] && [ ! -e "$CURVEFS_HOME/dist/current" ] && [ -d "$CURVEFS_HOME/lib" ]; then
   CURVEFS_LIB=$CURVEFS_HOME/lib # a package that was only unpacked
 fi
 CURVEFS_LIB=$(readlink -m "${CURVEFS_LIB:-$CURVEFS_HOME/dist/current}")
 
-# Prints the major version of a java; asks it only where its JDK does not say.
-java_version() {
-  local release version
-  release=$(readlink -f "$1")
-  release=${release%/bin/java}/release
-  version=$(sed -n 's/^JAVA_VERSION="\([0-9]*\).*/\1/p' "$release" 2> /dev/null)
-  echo "${version:-$("$1" -version 2>&1 | sed -n 's/.*version "\([0-9]*\).*/\1/p' | head -1)}"
-}
-
-# find_java [TOOL] : prints the path of a java of version 17 or later that comes with TOOL, such as javac.
-find_java() {
-  local candidate version
-  for candidate in ${JAVA_HOME:+"$JAVA_HOME/bin/java"} "$(command -v java)" /usr/lib/jvm/*/bin/java; do
-    [ -x "$candidate" ] || continue
-    [ $# = 0 ] || [ -x "$(dirname "$(readlink -f "$candidate")")/$1" ] || continue
-    version=$(java_version "$candidate")
-    if [ "${version:-0}" -ge 17 ]; then
-      echo "$candidate"
-      return 0
+# select_java [TOOL] : finds a java of version 17 or later that comes with TOOL, such as javac. Sets 'java' to its path,
+# 'java_version' to its major version, and 'java_release' to its JDK's release file. Runs it only if that file does not say.
+select_java() {
+  local real pattern=$'(^|\n)JAVA_VERSION="([0-9]+)'
+  for java in ${JAVA_HOME:+"$JAVA_HOME/bin/java"} "$(command -v java)" /usr/lib/jvm/*/bin/java; do
+    [ -x "$java" ] || continue
+    real=$(readlink -f "$java")
+    [ $# = 0 ] || [ -x "${real%/*}/$1" ] || continue
+    java_release=$real
+    read -r -d '' java_release 2> /dev/null < "${real%/bin/java}/release" || true
+    if [[ $java_release =~ $pattern ]]; then
+      java_version=${BASH_REMATCH[2]}
+    else
+      java_version=$("$java" -version 2>&1 | sed -n 's/.*version "\([0-9]*\).*/\1/p' | head -1) || true
     fi
+    [ "${java_version:-0}" -lt 17 ] || return 0
   done
   return 1
+}
+
+# find_java [TOOL] : prints the path of that java.
+find_java() {
+  local java java_version java_release
+  select_java "$@" && echo "$java"
 }
 
 # Prints the JAVA_HOME for Maven. It asks Java, whose path may be the shim of a version manager.
@@ -47,15 +51,15 @@ find_jdk_home() {
   "$java" -XshowSettings:properties -version 2>&1 | sed -n 's/^ *java\.home = //p'
 }
 
-# class_archive JAVA DIRECTORY : prints where the archive of the classes in a directory of jars is, for this very JDK
-# and this very path; with others it could not be read.
-class_archive() {
-  local release
-  release=$(readlink -f "$1")
-  read -r -d '' release 2> /dev/null < "${release%/bin/java}/release" || true
-  release=$(printf '%s\n' "$2 $release" | cksum)
-  echo "$2/classes/${release%% *}.jsa"
+# has_class_archives DIRECTORY : whether the archives of a directory of jars were made by the selected JDK and at this very
+# path; with others they could not be read.
+has_class_archives() {
+  local origin=
+  IFS= read -r -d '' origin 2> /dev/null < "$1/classes/origin" || true
+  [ "$origin" = "$1 $java_release" ]
 }
+# The list in libexec whose archive the program uses. The JVM relocates all of an archive, so short commands have a small one.
+class_list=classes
 
 # Exports CURVEFS_USER_HOME: $HOME if it replaces the home directory of the passwd entry, and else nothing. su and sudo may
 # leave another user's $HOME, which is ignored. Workers keep the choice that was made for their mount.
@@ -216,9 +220,9 @@ choose_compiler() {
 # choose_server_compiler CORES : for the metaserver and the embedded store. With no core to spare, C1 code only counts calls,
 # and C2 starts later. Only for Java 17: later versions inline by relative call counts, which such code does not update.
 choose_server_compiler() {
-  local java
+  local java java_version java_release
   ! user_selects_compiler || return 0
-  if (($1 <= 2)) && java=$(find_java) && [ "$(java_version "$java")" = 17 ]; then
+  if (($1 <= 2)) && select_java && [ "$java_version" = 17 ]; then
     compiler=("${interpreter_profiling[@]}" -XX:-C1Profile{Branches,Calls,VirtualCalls,InlinedCalls,Checkcasts}
       -XX:Tier4InvocationThreshold=30000 -XX:Tier4MinInvocationThreshold=5000 -XX:Tier4CompileThreshold=100000
       -XX:Tier4BackEdgeThreshold=250000 -XX:Tier3InvocationThreshold=30 -XX:Tier3MinInvocationThreshold=15)
@@ -233,14 +237,14 @@ program=("$CURVEFS_LIB/*" io.curvefs.client.cli.Curvefs)
 
 # curvefs_java HEAP_MIB ARGUMENT... : becomes the program.
 curvefs_java() {
-  local java heap=$1 flags archive version
+  local java java_version java_release heap=$1 flags archive=$CURVEFS_LIB/classes/$class_list.jsa jars=("$CURVEFS_LIB"/curvefs-*.jar)
   shift
-  if ! java=$(find_java); then
+  if ! select_java; then
     echo "curvefs: no Java 17 or later found: install one (apt-get install openjdk-17-jre-headless or a later one;" \
       "RHEL and Rocky: dnf install java-21-openjdk-headless; Amazon Linux: java-21-amazon-corretto-headless), or set JAVA_HOME" >&2
     exit 1
   fi
-  if ! ls "$CURVEFS_LIB"/curvefs-*.jar > /dev/null 2>&1; then
+  if [ ! -e "${jars[0]:-}" ]; then
     echo "curvefs: not built yet: run $CURVEFS_HOME/bin/build" >&2
     exit 1
   fi
@@ -256,9 +260,9 @@ curvefs_java() {
     flags+=(-Xlog:all=off:stdout '-Xlog:all=warning,perf+memops=off:stderr')
   fi
   user_selects_collector || flags+=("${collector[@]}")
-  archive=$(class_archive "$java" "$CURVEFS_LIB")
   # The archive needs compressed object pointers, which ZGC and heaps of about 32 GiB or more do not have.
-  if [ -e "$archive" ] && (($(heap_mib "$heap") <= 31 << 10)) && [[ ${CURVEFS_JAVA_FLAGS:-} != *+UseZGC* ]]; then
+  if [ -e "$archive" ] && has_class_archives "$CURVEFS_LIB" && (($(heap_mib "$heap") <= 31 << 10)) \
+    && [[ ${CURVEFS_JAVA_FLAGS:-} != *+UseZGC* ]]; then
     flags+=(-XX:SharedArchiveFile="$archive")
   fi
   if [ -n "$CURVEFS_TMP" ]; then
@@ -275,16 +279,15 @@ curvefs_java() {
   if [ -n "${CURVEFS_LOG:-}" ]; then
     flags+=(-Dcurvefs.log.file="$CURVEFS_LOG")
   fi
-  version=$(java_version "$java")
   # By default a JVM starts programs through jspawnhelper, which refuses a JVM of another version after a Java update.
   # VFORK does not copy the page tables of a large heap, but Java 25 deprecates it.
-  if [ "$version" -ge 25 ]; then
+  if [ "$java_version" -ge 25 ]; then
     flags+=(-Djdk.lang.Process.launchMechanism=FORK)
   else
     flags+=(-Djdk.lang.Process.launchMechanism=VFORK)
   fi
   # Later ones warn of what libraries do to reach memory, unless it is allowed.
-  if [ "$version" -ge 23 ]; then
+  if [ "$java_version" -ge 23 ]; then
     flags+=(--sun-misc-unsafe-memory-access=allow)
   fi
   exec ${CURVEFS_LAUNCHER:-} "$java" "${flags[@]}" ${CURVEFS_JAVA_FLAGS:-} \

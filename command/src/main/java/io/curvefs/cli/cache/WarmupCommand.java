@@ -49,13 +49,6 @@ import picocli.CommandLine.Model.CommandSpec;
 public final class WarmupCommand {
   private WarmupCommand() {}
 
-  /** Loads in the background what every subcommand needs, if the arguments name this command. */
-  public static void preloadFor(String... args) {
-    if (args.length > 0 && args[0].equals("warmup")) {
-      AbandonableCallRunner.daemon("warmup-preload", WarmupControlClient::preload).start();
-    }
-  }
-
   /** Returns the mount that contains a path, or all mounts. */
   static List<MountControlClient> mounts(@Nullable Path directory) throws IOException {
     return directory == null

@@ -14,7 +14,7 @@ import java.util.concurrent.TimeUnit;
  * Shows a job's progress until it ends: a bar on a terminal, otherwise a line every few seconds.
  */
 final class WarmupProgressDisplay {
-  private static final long POLL_MILLIS_MIN = 20;
+  private static final long POLL_MILLIS_MIN = 5;
   private static final long POLL_MILLIS_MAX = 500;
 
   /** Polling delays the end of the command by at most its duration divided by this number. */

@@ -91,17 +91,12 @@ public final class InfoCommand extends PathArgumentCommand {
           "file system name missing for this object: use 'curvefs info NAME " + first + "'");
     }
     MountedPath mounted = target == null ? detectMount(false) : null;
-    if (mounted != null && lacksToken(mounted.mount())) {
-      List<String> paths = List.of(FileNameCodec.of(mounted.mount().inFileSystem(mounted.path())));
-      InodeReport report = new InodeReport(inode -> new InodeWithPaths(inode, paths), piecesMax);
-      new JobResults<>(InodeFacts.parser(), report::receive)
-          .query(
-              mounted.path(),
-              TreeRequest.newBuilder().setDescribeInode(DescribeInode.getDefaultInstance()));
-      print(report);
+    AdminClient client = mounted == null ? connect() : connectWithToken(mounted.mount());
+    if (client == null) {
+      printFromMount(Objects.requireNonNull(mounted));
       return 0;
     }
-    try (AdminClient client = connect();
+    try (client;
         ProgressLine bars = new ProgressLine()) {
       SessionlessFileSystemReader asked = new SessionlessFileSystemReader(client, fileSystem());
       UncachedMetadataReader reads = new UncachedMetadataReader(asked);
@@ -127,6 +122,16 @@ public final class InfoCommand extends PathArgumentCommand {
       throw suggestPathForm(e, "info PATH");
     }
     return 0;
+  }
+
+  private void printFromMount(MountedPath mounted) throws IOException {
+    List<String> paths = List.of(FileNameCodec.of(mounted.mount().inFileSystem(mounted.path())));
+    InodeReport report = new InodeReport(inode -> new InodeWithPaths(inode, paths), piecesMax);
+    new JobResults<>(InodeFacts.parser(), report::receive)
+        .query(
+            mounted.path(),
+            TreeRequest.newBuilder().setDescribeInode(DescribeInode.getDefaultInstance()));
+    print(report);
   }
 
   private void print(InodeReport report) {

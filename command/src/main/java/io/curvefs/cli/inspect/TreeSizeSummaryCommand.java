@@ -109,14 +109,15 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
               + " must be at least 2d: a read updates the access time only once a day");
     }
     MountedPath mounted = path == null ? detectMount(true) : null;
-    try (bars) {
-      if (mounted != null && lacksToken(mounted.mount())) {
+    try (bars;
+        AdminClient client = mounted == null ? connect() : connectWithToken(mounted.mount())) {
+      if (client != null) {
+        scanWithToken(client);
+      } else if (mounted != null) {
         scanInMount(mounted.path());
         if (showsTrash()) {
           trash = TrashSummary.inMount(mounted.path());
         }
-      } else {
-        scanWithToken();
       }
     }
     UsageReport report = new UsageReport(total, displayPath(path), shownMax, unread != null);
@@ -154,8 +155,8 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
     }
   }
 
-  private void scanWithToken() throws IOException {
-    try (AdminClient client = connect()) {
+  private void scanWithToken(AdminClient client) throws IOException {
+    try {
       UncachedMetadataReader reads =
           new UncachedMetadataReader(new SessionlessFileSystemReader(client, fileSystem()));
       long unreadBefore =

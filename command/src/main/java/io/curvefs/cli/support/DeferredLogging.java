@@ -55,10 +55,7 @@ public final class DeferredLogging implements SLF4JServiceProvider {
 
   @Override
   public ILoggerFactory getLoggerFactory() {
-    return name ->
-        name.startsWith(VERBOSE_PACKAGE)
-            ? logback().getLogger(name)
-            : loggers.computeIfAbsent(name, WarningLogger::new);
+    return name -> loggers.computeIfAbsent(name, DeferredLogger::new);
   }
 
   @Override
@@ -79,9 +76,9 @@ public final class DeferredLogging implements SLF4JServiceProvider {
   @Override
   public void initialize() {}
 
-  /** Passes warnings and errors to Logback, which applies its own levels. */
-  private final class WarningLogger extends LegacyAbstractLogger {
-    WarningLogger(String name) {
+  /** Passes what may be enabled to Logback, which applies its own levels. */
+  private final class DeferredLogger extends LegacyAbstractLogger {
+    DeferredLogger(String name) {
       this.name = name;
     }
 
@@ -97,7 +94,7 @@ public final class DeferredLogging implements SLF4JServiceProvider {
 
     @Override
     public boolean isInfoEnabled() {
-      return false;
+      return name.startsWith(VERBOSE_PACKAGE) && logback().getLogger(name).isInfoEnabled();
     }
 
     @Override

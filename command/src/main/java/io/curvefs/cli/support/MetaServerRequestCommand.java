@@ -106,8 +106,11 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
   }
 
   public AdminClient connect() {
-    AdminClient client =
-        new AdminClient(metaservers(), ClientCredentials.of(tokens(), targetFileSystem()));
+    return connect(metaservers(), targetFileSystem());
+  }
+
+  private AdminClient connect(List<HostPort> servers, String fileSystem) {
+    AdminClient client = new AdminClient(servers, ClientCredentials.of(tokens(), fileSystem));
     client.onUnconfirmedChange(() -> hasUnconfirmedChange = true);
     return client;
   }
@@ -125,19 +128,31 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
     if (tokens().isExplicit()) {
       return false;
     }
+    try (AdminClient client = connectWithToken(mount)) {
+      return client == null;
+    }
+  }
+
+  /** Returns a client for a mount's file system, or null if this user {@link #lacksToken}. */
+  public @Nullable AdminClient connectWithToken(MountTable.MountEntry mount) throws IOException {
+    if (tokens().isExplicit()) {
+      return connect();
+    }
     if (tokens().read().isEmpty() && MountControlClient.of(mount).isAuthenticated()) {
-      return true; // a container may have no route to the metaservers
+      return null; // a container may have no route to the metaservers
     }
     MountSourceAddress source = MountSourceAddress.parse(mount.source());
     List<HostPort> servers =
         inheritedOption("--meta", null) == null ? source.servers() : metaservers();
-    try (AdminClient client =
-        new AdminClient(servers, ClientCredentials.of(tokens(), source.fileSystem()))) {
+    AdminClient client = connect(servers, source.fileSystem());
+    try {
       client.route(source.fileSystem(), AdminClient.DEFAULT_TIMEOUT);
-      return false;
-    } catch (ErrorCodeException e) {
-      if (RpcErrors.isAuthFailure(e) || e.errorCode() == ErrorCode.NOT_GRANTED) {
-        return true;
+      return client;
+    } catch (IOException | RuntimeException e) {
+      client.close();
+      if (e instanceof ErrorCodeException refusal
+          && (RpcErrors.isAuthFailure(refusal) || refusal.errorCode() == ErrorCode.NOT_GRANTED)) {
+        return null;
       }
       throw e;
     }

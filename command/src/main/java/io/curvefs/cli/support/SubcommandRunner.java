@@ -28,6 +28,12 @@ public final class SubcommandRunner {
   /** The exit status of a command whose change is stored, but not yet in force on every host. */
   private static final int UNCONFIRMED = 3;
 
+  static {
+    // Picocli would load these classes, and search all jars for Groovy's, whatever the options are.
+    System.setProperty("picocli.converters.excludes", "java.sql.*,java.time.*");
+    System.setProperty("picocli.disable.closures", "true");
+  }
+
   private final Class<?> program;
 
   /** Creates a runner for the class whose annotation lists the subcommands. */
@@ -42,6 +48,7 @@ public final class SubcommandRunner {
     System.setErr(rawPrintStream(FileDescriptor.err));
     JdkLogForwarder.selectByDefault();
     Thread.setDefaultUncaughtExceptionHandler(SubcommandRunner::printUncaught);
+    Preloader.startFor(args.length == 0 ? "" : args[0]);
     System.exit(run(rawArguments(args)));
   }
 
@@ -145,7 +152,7 @@ public final class SubcommandRunner {
         name,
         name,
         ManPage.subcommands(group).stream()
-            .map(CommandLine::getCommandName)
+            .map(command -> command.getCommandName()) // no reference; see ClassListGenerator
             .collect(Collectors.joining(", ")));
     return CommandLine.ExitCode.USAGE;
   }

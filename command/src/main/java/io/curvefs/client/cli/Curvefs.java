@@ -108,7 +108,6 @@ public final class Curvefs {
     if (args.length == 0 || !args[0].equals("metaserver")) {
       DeferredLogging.selectByDefault();
     }
-    WarmupCommand.preloadFor(args);
     ALL.runAndExit(args);
   }
 

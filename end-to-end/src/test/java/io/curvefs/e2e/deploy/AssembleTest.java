@@ -22,7 +22,7 @@ class AssembleTest {
       mkdir -p command/target/lib jdk/bin
       for tool in java jar; do cp /bin/true jdk/bin/$tool; done
       echo 'JAVA_VERSION="17.0.2"' > jdk/release
-      touch -d yesterday libexec/classes.txt
+      touch -d yesterday libexec/*classes.txt
       touch command/target/{curvefs-command-1,lib/curvefs-cache-1,lib/library-1}.jar
       """;
 

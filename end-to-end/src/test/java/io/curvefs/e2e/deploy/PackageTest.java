@@ -22,7 +22,7 @@ class PackageTest {
       mkdir -p 'a b'/{bin,libexec} && cd 'a b'
       cp "$checkout"/bin/{curvefs,mount.curvefs} "$checkout"/packaging/bin/* bin
       cp "$checkout"/libexec/{*.sh,*.json,supervise-mount,mount-for-command} libexec
-      echo java/lang/Object > libexec/classes.txt
+      echo java/lang/Object | tee libexec/classes.txt > libexec/command-classes.txt
       jars=$CURVEFS_LIB
       unset CURVEFS_LIB
       """;

@@ -14,6 +14,7 @@ import java.security.spec.PKCS8EncodedKeySpec;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLEngine;
@@ -96,8 +97,29 @@ public final class TlsContext {
     SSLParameters parameters = engine.getSSLParameters();
     parameters.setApplicationProtocols(
         wanted.stream().map(TlsContext::protocol).toArray(String[]::new));
+    omitNistCurves(parameters);
     engine.setSSLParameters(parameters);
     return engine;
+  }
+
+  /**
+   * A client sends a key share for P-256 beside that for X25519, which every metaserver prefers.
+   * The first such share makes Java 25 compute a table, which takes longer than the handshake.
+   */
+  private static void omitNistCurves(SSLParameters parameters) {
+    try {
+      String[] groups =
+          (String[]) SSLParameters.class.getMethod("getNamedGroups").invoke(parameters);
+      if (groups != null && List.of(groups).contains("x25519")) {
+        String[] kept =
+            Stream.of(groups).filter(group -> !group.startsWith("secp")).toArray(String[]::new);
+        SSLParameters.class
+            .getMethod("setNamedGroups", String[].class)
+            .invoke(parameters, (Object) kept);
+      }
+    } catch (ReflectiveOperationException e) {
+      // Java 20 added these methods.
+    }
   }
 
   private static String protocol(ByteString fingerprint) {

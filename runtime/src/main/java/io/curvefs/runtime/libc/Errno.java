@@ -27,7 +27,7 @@ public final class Errno {
   public static final int ESHUTDOWN = 108;
   public static final int EDQUOT = 122;
 
-  private static final Runtime RUNTIME = Runtime.getRuntime(LibC.INSTANCE);
+  private static final Runtime RUNTIME = Runtime.getSystemRuntime();
 
   private Errno() {}
 

@@ -11,7 +11,7 @@ import jnr.ffi.annotations.Out;
  * addresses.
  */
 @SuppressWarnings("MethodName") // named by POSIX
-public interface LibC {
+public interface LibC extends XattrLibC {
   /** Loaded once. */
   LibC INSTANCE = LibraryLoader.create(LibC.class).failImmediately().load("c");
 
@@ -56,11 +56,6 @@ public interface LibC {
   int SC_CLK_TCK = 2;
 
   int open(String path, int flags, int mode);
-
-  /** A path given as bytes must end with a NUL, here and in the other functions. */
-  int open(@In byte[] path, int flags, int mode);
-
-  int close(int descriptor);
 
   long readlink(@In byte[] path, @Out byte[] target, long size);
 
@@ -164,10 +159,6 @@ public interface LibC {
   int malloc_trim(long keptBytes);
 
   long getxattr(@In byte[] path, String name, @Out byte[] value, long size);
-
-  long getxattr(@In byte[] path, @In byte[] name, @Out byte[] value, long size);
-
-  int setxattr(@In byte[] path, String name, @In byte[] value, long size, int flags);
 
   /** The time is two longs: seconds and nanoseconds. */
   @IgnoreError

@@ -184,7 +184,7 @@ public final class StatusFindings {
     } else if (status.hasBackup() && interval.isZero() && !backup.hasNewest()) {
       notes.add("'%s' has no backup, and its automatic backups are off".formatted(name));
     } else if (age.compareTo(
-            interval.isZero() ? BACKUP_AGE_MAX_WITHOUT_SCHEDULE : interval.multipliedBy(2))
+            interval.isZero() ? BACKUP_AGE_MAX_WITHOUT_SCHEDULE : interval.plus(interval))
         > 0) {
       Optional<String> failure = BackupStatusReport.failure(status);
       failure.ifPresent(notes::remove);

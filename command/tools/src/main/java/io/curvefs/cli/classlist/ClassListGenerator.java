@@ -5,7 +5,9 @@ import java.lang.invoke.MethodHandleInfo;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.util.ArrayList;
 import java.util.Collections;
+import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
@@ -26,24 +28,35 @@ import org.objectweb.asm.Opcodes;
 public final class ClassListGenerator {
   private ClassListGenerator() {}
 
-  /** The arguments are the list to append to, and then the jars. */
+  /**
+   * The arguments are two lists to append to, and then the jars. The first list gets all classes
+   * and lambdas, and the second only the lambdas of the classes that it names.
+   */
   public static void main(String[] args) throws IOException {
-    Set<String> lines = new LinkedHashSet<>();
-    for (String path : List.of(args).subList(1, args.length)) {
+    Set<String> named = new HashSet<>(Files.readAllLines(Path.of(args[1])));
+    List<String> forAll = new ArrayList<>();
+    List<String> forNamed = new ArrayList<>();
+    for (String path : List.of(args).subList(2, args.length)) {
       try (ZipFile jar = new ZipFile(path)) {
         for (ZipEntry entry : Collections.list(jar.entries())) {
           if (entry.getName().endsWith(".class") && !entry.getName().endsWith("-info.class")) {
-            addClass(new ClassReader(jar.getInputStream(entry)), lines);
+            ClassReader reader = new ClassReader(jar.getInputStream(entry));
+            Set<String> lambdas = lambdasOf(reader);
+            forAll.add(reader.getClassName());
+            forAll.addAll(lambdas);
+            if (named.contains(reader.getClassName())) {
+              forNamed.addAll(lambdas);
+            }
           }
         }
       }
     }
-    Files.write(Path.of(args[0]), lines, StandardOpenOption.APPEND);
+    Files.write(Path.of(args[0]), forAll, StandardOpenOption.APPEND);
+    Files.write(Path.of(args[1]), forNamed, StandardOpenOption.APPEND);
   }
 
-  private static void addClass(ClassReader reader, Set<String> lines) {
-    lines.add(reader.getClassName());
-    MethodVisitor lambdas = new LambdaCollector(reader.getClassName(), lines);
+  private static Set<String> lambdasOf(ClassReader reader) {
+    LambdaCollector lambdas = new LambdaCollector(reader.getClassName());
     reader.accept(
         new ClassVisitor(Opcodes.ASM9) {
           @Override
@@ -57,16 +70,18 @@ public final class ClassListGenerator {
           }
         },
         ClassReader.SKIP_DEBUG | ClassReader.SKIP_FRAMES);
+    // To archive one lambda, the JVM links the targets of the other method references in its class.
+    return lambdas.refersToPicocli ? Set.of() : lambdas.lines;
   }
 
   private static final class LambdaCollector extends MethodVisitor {
     private final String caller;
-    private final Set<String> lines;
+    private final Set<String> lines = new LinkedHashSet<>();
+    private boolean refersToPicocli;
 
-    LambdaCollector(String caller, Set<String> lines) {
+    LambdaCollector(String caller) {
       super(Opcodes.ASM9);
       this.caller = caller;
-      this.lines = lines;
     }
 
     @Override
@@ -76,6 +91,7 @@ public final class ClassListGenerator {
         return;
       }
       Handle target = (Handle) arguments[1];
+      refersToPicocli |= target.getOwner().startsWith("picocli/");
       String line =
           String.join(
               " ",

@@ -3,8 +3,8 @@ package io.curvefs.client.control;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.runtime.libc.Errno;
-import io.curvefs.runtime.libc.LibC;
 import io.curvefs.runtime.libc.LinuxAbi;
+import io.curvefs.runtime.libc.XattrLibC;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -24,7 +24,12 @@ public record ControlChannel(Path path, IntFunction<IOException> failure) {
   /** O_PATH and O_CLOEXEC. */
   private static final int PATH_ONLY_FLAGS = 0x280000;
 
-  private static final LibC LIBC = LibC.INSTANCE;
+  private static final XattrLibC LIBC = XattrLibC.INSTANCE;
+
+  /** Loads the libc binding, which takes as long as parsing a command line. */
+  public static void preload() {
+    Objects.requireNonNull(LIBC);
+  }
 
   /** An open reference to the inode, which keeps its mount alive. */
   record Descriptor(int number) {

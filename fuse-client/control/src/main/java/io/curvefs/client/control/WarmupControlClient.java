@@ -17,7 +17,6 @@ import io.curvefs.proto.TreeStatus;
 import io.curvefs.proto.WarmupQuery;
 import io.curvefs.proto.WarmupReply;
 import io.curvefs.runtime.libc.Errno;
-import io.curvefs.runtime.libc.LibC;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -55,11 +54,12 @@ public final class WarmupControlClient {
                     : mount.failure(errno));
   }
 
-  /** Loads the libc binding and the codecs, which takes as long as parsing a command line. */
-  public static void preload() {
-    Objects.requireNonNull(LibC.INSTANCE);
-    ByteString unused =
-        WarmupJson.encode(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTierSelection.DISK));
+  /** Loads the libc binding and the codecs. */
+  public static void preload() throws IOException {
+    ControlChannel.preload();
+    Objects.requireNonNull(TreeStatus.getDescriptor()); // its map field needs that
+    WarmupJobRequest request = WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTierSelection.DISK);
+    Objects.requireNonNull(WarmupJson.parseRequest(WarmupJson.encode(request)));
   }
 
   public MountControlClient mount() {
@@ -224,7 +224,7 @@ public final class WarmupControlClient {
   private List<WarmupJobStatus> statuses(WarmupQuery.Builder query) throws IOException {
     List<WarmupJobStatus> statuses = new ArrayList<>();
     for (ByteString json : ask(query).getStatusesList()) {
-      statuses.add(WarmupJson.parse(json, WarmupJobStatus.class));
+      statuses.add(WarmupJson.parseStatus(json));
     }
     return statuses;
   }

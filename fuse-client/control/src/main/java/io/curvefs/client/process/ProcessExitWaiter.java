@@ -10,7 +10,7 @@ import java.util.concurrent.TimeUnit;
 
 /** Waits for processes to exit. */
 public final class ProcessExitWaiter {
-  private static final long POLL_MILLIS = 20;
+  private static final long POLL_MILLIS = 5;
 
   private ProcessExitWaiter() {}
 

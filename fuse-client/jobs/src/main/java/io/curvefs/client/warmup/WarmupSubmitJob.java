@@ -43,7 +43,7 @@ public record WarmupSubmitJob(WarmupOwner owner, @Nullable InodeId directory, in
       }
       json.write(next);
     }
-    return WarmupJson.parse(json.toByteString(), WarmupJobRequest.class);
+    return WarmupJson.parseRequest(json.toByteString());
   }
 
   private WarmupJobRequest confine(WarmupJobRequest request) throws IOException {

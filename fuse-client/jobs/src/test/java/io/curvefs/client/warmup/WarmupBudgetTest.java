@@ -111,7 +111,7 @@ class WarmupBudgetTest extends JobsInMemory {
   @Test
   void the_mount_chooses_the_threads_unless_the_user_has() throws IOException {
     ByteString json = WarmupJson.encode(withThreads(7).withAutoThreads().withMountPoint("/mnt"));
-    assertThat(WarmupJson.parse(json, WarmupJobRequest.class).withResolvedThreads())
+    assertThat(WarmupJson.parseRequest(json).withResolvedThreads())
         .isEqualTo(withThreads(WarmupJobRequest.THREADS_DEFAULT).withMountPoint("/mnt"));
     assertThat(withThreads(7).withResolvedThreads()).isEqualTo(withThreads(7));
   }

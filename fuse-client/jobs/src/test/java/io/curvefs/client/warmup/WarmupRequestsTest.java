@@ -100,7 +100,7 @@ class WarmupRequestsTest extends JobsInMemory {
     assertThat(reply.getSerializedSize()).isLessThanOrEqualTo(64 << 10);
     List<WarmupJobStatus> statuses = new ArrayList<>();
     for (ByteString json : reply.getStatusesList()) {
-      statuses.add(WarmupJson.parse(json, WarmupJobStatus.class));
+      statuses.add(WarmupJson.parseStatus(json));
     }
     return statuses;
   }

@@ -1,8 +1,10 @@
 package io.curvefs.client.control.warmup;
 
-import com.fasterxml.jackson.annotation.JsonInclude;
-import com.fasterxml.jackson.annotation.JsonProperty;
+import com.fasterxml.jackson.annotation.JsonCreator;
+import com.fasterxml.jackson.annotation.JsonValue;
 import io.curvefs.cache.PersistentCacheTier;
+import java.util.LinkedHashMap;
+import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -33,13 +35,10 @@ public record WarmupJobRequest(
     boolean force,
     WarmupShare share,
     long windowBytes,
-    @JsonInclude(JsonInclude.Include.NON_NULL) @JsonProperty("optional_tier")
-        @Nullable PersistentCacheTier optionalTier,
-    @JsonInclude(JsonInclude.Include.NON_NULL) @Nullable WarmupSubtree subtree,
-    @JsonInclude(JsonInclude.Include.NON_NULL) @JsonProperty("mount_point")
-        @Nullable String mountPoint,
-    @JsonInclude(JsonInclude.Include.NON_NULL) @JsonProperty("auto_threads")
-        @Nullable Boolean autoThreads) {
+    @Nullable PersistentCacheTier optionalTier,
+    @Nullable WarmupSubtree subtree,
+    @Nullable String mountPoint,
+    @Nullable Boolean autoThreads) {
   public static final int THREADS_MAX = 1024;
   public static final int THREADS_DEFAULT = threadsFor(Runtime.getRuntime().availableProcessors());
 
@@ -182,5 +181,52 @@ public record WarmupJobRequest(
   public static WarmupJobRequest of(WarmupJobKind kind, String title, WarmupTierSelection storage) {
     return new WarmupJobRequest(
         kind, title, storage, THREADS_DEFAULT, 0, false, false, WarmupShare.ALL, 0);
+  }
+
+  /** Returns the form in which the request is sent and saved. */
+  @JsonValue
+  Map<String, Object> toJson() {
+    Map<String, Object> json = new LinkedHashMap<>();
+    json.put("kind", kind.name());
+    json.put("title", title);
+    json.put("storage", storage.name());
+    json.put("threads", threads);
+    json.put("bytesPerSecond", bytesPerSecond);
+    json.put("pin", pin);
+    json.put("force", force);
+    json.put("share", share.toJson());
+    json.put("windowBytes", windowBytes);
+    if (optionalTier != null) {
+      json.put("optional_tier", optionalTier.name());
+    }
+    if (subtree != null) {
+      json.put("subtree", subtree.toJson());
+    }
+    if (mountPoint != null) {
+      json.put("mount_point", mountPoint);
+    }
+    if (autoThreads != null) {
+      json.put("auto_threads", autoThreads);
+    }
+    return json;
+  }
+
+  @JsonCreator(mode = JsonCreator.Mode.DELEGATING)
+  static WarmupJobRequest fromJson(Map<?, ?> values) {
+    JsonFields json = new JsonFields(values);
+    return new WarmupJobRequest(
+        json.constant("kind", WarmupJobKind.class),
+        json.text("title"),
+        json.constant("storage", WarmupTierSelection.class),
+        json.intValue("threads"),
+        json.longValue("bytesPerSecond"),
+        json.flag("pin"),
+        json.flag("force"),
+        WarmupShare.fromJson(json.object("share")),
+        json.longValue("windowBytes"),
+        json.optional("optional_tier", name -> json.constant(name, PersistentCacheTier.class)),
+        json.optional("subtree", name -> WarmupSubtree.fromJson(json.object(name))),
+        json.find("mount_point", String.class),
+        json.find("auto_threads", Boolean.class));
   }
 }

@@ -1,6 +1,10 @@
 package io.curvefs.client.control.warmup;
 
+import com.fasterxml.jackson.annotation.JsonCreator;
+import com.fasterxml.jackson.annotation.JsonValue;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 
 /**
  * A snapshot of a warmup job. Its counters may be read at slightly different times.
@@ -70,5 +74,48 @@ public record WarmupJobStatus(
   /** Returns the number of finished files, capped at the total, which counts only regular files. */
   public long filesEndedOfTotal() {
     return Math.min(filesTotal, filesEnded());
+  }
+
+  /** Returns the form in which the status is sent and saved. */
+  @JsonValue
+  Map<String, Object> toJson() {
+    Map<String, Object> json = new LinkedHashMap<>();
+    json.put("id", id);
+    json.put("request", request.toJson());
+    json.put("state", state.name());
+    json.put("createdSeconds", createdSeconds);
+    json.put("endedSeconds", endedSeconds);
+    json.put("runningMillis", runningMillis);
+    json.put("filesTotal", filesTotal);
+    json.put("bytesTotal", bytesTotal);
+    json.put("filesCached", filesCached);
+    json.put("bytesDone", bytesDone);
+    json.put("bytesMoved", bytesMoved);
+    json.put("filesFailed", filesFailed);
+    json.put("filesSkipped", filesSkipped);
+    json.put("message", message);
+    json.put("tiers", tiers.stream().map(WarmupTierUsage::toJson).toList());
+    return json;
+  }
+
+  @JsonCreator(mode = JsonCreator.Mode.DELEGATING)
+  static WarmupJobStatus fromJson(Map<?, ?> values) {
+    JsonFields json = new JsonFields(values);
+    return new WarmupJobStatus(
+        json.intValue("id"),
+        WarmupJobRequest.fromJson(json.object("request").values()),
+        json.constant("state", WarmupJobState.class),
+        json.longValue("createdSeconds"),
+        json.longValue("endedSeconds"),
+        json.longValue("runningMillis"),
+        json.longValue("filesTotal"),
+        json.longValue("bytesTotal"),
+        json.longValue("filesCached"),
+        json.longValue("bytesDone"),
+        json.longValue("bytesMoved"),
+        json.longValue("filesFailed"),
+        json.longValue("filesSkipped"),
+        json.text("message"),
+        json.objects("tiers").stream().map(WarmupTierUsage::fromJson).toList());
   }
 }

@@ -3,6 +3,8 @@ package io.curvefs.client.control.warmup;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.id.InodeId;
 import io.curvefs.slice.ChunkLayout;
+import java.util.LinkedHashMap;
+import java.util.Map;
 
 /**
  * One host's share of the chunks in a distributed warmup. Each chunk belongs to exactly one host,
@@ -82,5 +84,16 @@ public record WarmupShare(int host, int hosts) {
   @Override
   public String toString() {
     return host + "/" + hosts;
+  }
+
+  Map<String, Object> toJson() {
+    Map<String, Object> json = new LinkedHashMap<>();
+    json.put("host", host);
+    json.put("hosts", hosts);
+    return json;
+  }
+
+  static WarmupShare fromJson(JsonFields json) {
+    return new WarmupShare(json.intValue("host"), json.intValue("hosts"));
   }
 }

@@ -1,5 +1,8 @@
 package io.curvefs.client.control.warmup;
 
+import java.util.LinkedHashMap;
+import java.util.Map;
+
 /**
  * The directory that replaces the mount's root for a job that was submitted through a bind mount.
  * The job's paths are relative to it, and no path or symbolic link leads out of it.
@@ -18,5 +21,16 @@ public record WarmupSubtree(long inode, String mountPoint) {
     if (!mountPoint.startsWith("/") || mountPoint.length() > PATH_MAX) {
       throw new IllegalArgumentException("the mount point is not a valid absolute path");
     }
+  }
+
+  Map<String, Object> toJson() {
+    Map<String, Object> json = new LinkedHashMap<>();
+    json.put("inode", inode);
+    json.put("mountPoint", mountPoint);
+    return json;
+  }
+
+  static WarmupSubtree fromJson(JsonFields json) {
+    return new WarmupSubtree(json.longValue("inode"), json.text("mountPoint"));
   }
 }

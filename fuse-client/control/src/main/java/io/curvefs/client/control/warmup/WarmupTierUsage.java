@@ -1,6 +1,8 @@
 package io.curvefs.client.control.warmup;
 
 import io.curvefs.cache.PersistentCacheTier;
+import java.util.LinkedHashMap;
+import java.util.Map;
 import java.util.Objects;
 
 /**
@@ -16,5 +18,22 @@ public record WarmupTierUsage(PersistentCacheTier tier, long files, long bytes, 
    */
   public WarmupTierUsage {
     problem = Objects.requireNonNullElse(problem, "");
+  }
+
+  Map<String, Object> toJson() {
+    Map<String, Object> json = new LinkedHashMap<>();
+    json.put("tier", tier.name());
+    json.put("files", files);
+    json.put("bytes", bytes);
+    json.put("problem", problem);
+    return json;
+  }
+
+  static WarmupTierUsage fromJson(JsonFields json) {
+    return new WarmupTierUsage(
+        json.constant("tier", PersistentCacheTier.class),
+        json.longValue("files"),
+        json.longValue("bytes"),
+        Objects.requireNonNullElse(json.find("problem", String.class), ""));
   }
 }
