@@ -10,7 +10,6 @@ import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.copy.CopyJob;
 import io.curvefs.client.tree.copy.CopyPermissions;
-import io.curvefs.client.tree.copy.CopyStreamWriter;
 import io.curvefs.proto.CopyEntry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
@@ -64,7 +63,7 @@ final class CopyReport extends JobReport {
   }
 
   void wouldCopy(String action, String path, CopyEntry entry) {
-    if (CopyStreamWriter.hasData(entry)) {
+    if (entry.getInode().getType() == FileType.REGULAR && !entry.hasHardLink()) {
       add(CopyJob.FILES, 1);
       add(CopyJob.BYTES, entry.getInode().getLength());
     } else {

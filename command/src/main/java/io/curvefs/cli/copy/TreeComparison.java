@@ -2,6 +2,7 @@ package io.curvefs.cli.copy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.tree.JobResults;
+import io.curvefs.client.control.MountTable;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.copy.CopyJob;
@@ -23,6 +24,9 @@ import java.util.Map;
 final class TreeComparison {
   /** Limits the heap of each selection. */
   private static final long SELECTION_BYTES_MAX = 64 << 20;
+
+  /** Stands for a directory itself, with everything below it. */
+  private static final List<ByteString> WHOLE = List.of(ByteString.EMPTY);
 
   private final CopyReport report;
   private volatile EntrySelection changed = EntrySelection.ALL;
@@ -56,6 +60,9 @@ final class TreeComparison {
       throws IOException {
     changed = new EntrySelection();
     extra = new EntrySelection();
+    for (Path point : MountTable.below(destination)) { // the mount may not see this process's
+      select(changed, names(FileNameCodec.byteString(FileNameCodec.of(point))), WHOLE);
+    }
     TreeRequest request =
         TreeRequest.newBuilder()
             .setThreads(threads)

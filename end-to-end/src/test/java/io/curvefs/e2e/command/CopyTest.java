@@ -167,6 +167,63 @@ class CopyTest {
   }
 
   @Test
+  void a_copy_of_a_few_entries_does_not_list_all_of_a_large_destination() {
+    Shell.bash(local, "mkdir -p many few/z; touch many/{1..4000} few/{y,z/{1..300}}");
+    Path copy = mount.path("large");
+    copy(local.resolve("many"), copy).ok();
+    copy(local.resolve("few"), copy).ok();
+    Shell.bash(local, "echo new > few/y");
+    double calls = walkingCalls();
+    double requests = mount.counted(Mount.METADATA);
+
+    assertThat(copy(local.resolve("few"), copy).ok().out()).contains("1 files", "300 unchanged");
+
+    assertThat(mount.counted(Mount.METADATA) - requests).isLessThan(25);
+    assertThat(walkingCalls() - calls).isLessThan(25);
+    assertThat(copy.resolve("y")).hasContent("new");
+  }
+
+  @Test
+  void a_pass_reports_a_mount_point_although_the_mount_cannot_see_the_command() throws Exception {
+    Shell.bash(local, "mkdir -p d/covered; touch d/covered/f d/other");
+    Path root = Files.createDirectory(cluster.directory().resolve("copy-namespaced"));
+    String script = "exec unshare --pid --kill-child %s %s/%s %s --foreground -o cache_size=0";
+    String address = cluster.addresses();
+    Process namespaced =
+        Checkout.process(
+                List.of(
+                    "bash",
+                    "-c",
+                    script.formatted(Checkout.MOUNT, address, mount.fileSystem(), root)))
+            .redirectErrorStream(true)
+            .redirectOutput(root.resolveSibling("copy-namespaced.log").toFile())
+            .start();
+    try {
+      Await.until("the mount", WAIT_MAX, () -> Shell.run("mountpoint", root).exit() == 0);
+      Path copy = root.resolve("covered");
+      copy(local, copy).ok();
+      Shell.run("mount", "-t", "tmpfs", "none", copy.resolve("d/covered")).ok();
+
+      Shell.Result pass = copy(local, copy);
+
+      assertThat(pass.err()).contains("d/covered: another file system is mounted there");
+      assertThat(pass.out()).contains("; 1 unchanged");
+    } finally {
+      Shell.run("umount", "--lazy", root);
+      namespaced.destroyForcibly().waitFor();
+    }
+  }
+
+  @Test
+  void a_dry_run_counts_entries_as_the_copy_does() {
+    Shell.bash(local, "mkdir d; touch empty; echo 1 > data; ln data second; ln -s data link");
+    String counts = " 2 files (2 B), 1 directories and 2 links or special files";
+
+    assertThat(copy("--dry-run", local, mount.path("counted")).ok().out()).contains(counts);
+    assertThat(copy(local, mount.path("counted")).ok().out()).contains(counts);
+  }
+
+  @Test
   void a_pass_does_not_visit_the_files_whose_owner_the_user_cannot_preserve() {
     Shell.bash(local, "mkdir d; touch d/{1..300}; chmod 755 .; chown -R 5:6 d");
     String pass =

@@ -40,6 +40,9 @@ public final class TreeComparisonJob {
   private static final int PAGE_ENTRIES_MAX = 1024;
   private static final int LISTED_ENTRIES_MIN = 64;
 
+  /** Listing so many entries costs about as much as the copy's lookup of one. */
+  private static final int LISTED_PER_LOOKUP = 64;
+
   /** Parsed, a page then fits in the heap of a task. */
   private static final int PAGE_BYTES_MAX = 48 << 10;
 
@@ -176,19 +179,30 @@ public final class TreeComparisonJob {
 
   private void compareEntries(
       CopyDirectory directory, Page page, DirectoryDifferences.Builder found) throws IOException {
-    int limit = Math.max(LISTED_ENTRIES_MIN, page.entries().size());
+    int expected = Math.max(LISTED_ENTRIES_MIN, page.entries().size());
     DirectoryPager pages =
         new DirectoryPager(
-            page.after(), after -> copy.namespace.batches().list(directory.id, after, limit));
+            page.after(),
+            after -> {
+              int limit = after.equals(page.after()) ? expected : PAGE_ENTRIES_MAX;
+              return copy.namespace.batches().list(directory.id, after, limit);
+            });
+    long listedLeft =
+        findsExtras ? Long.MAX_VALUE : LISTED_PER_LOOKUP * (long) page.entries().size();
     byte[] through = page.through() == null ? null : page.through().toByteArray();
     while (pages.hasNext() && (through == null || compare(pages.position(), through) < 0)) {
       job.checkCancelled();
+      if (listedLeft <= 0) { // the destination has far more entries; directories have own listings
+        page.entries().values().removeIf(left -> left.getInode().getType() == FileType.DIRECTORY);
+        break;
+      }
       if (found.getExtraCount() >= PAGE_ENTRIES_MAX) {
         send(found);
         found.clearChanged().clearExtra();
       }
       List<DirectoryEntry> files = new ArrayList<>();
       for (DirectoryEntry listed : pages.next().getEntriesList()) {
+        listedLeft--;
         ByteString name = listed.getName();
         CopyEntry source = page.entries().get(name);
         FileType type = listed.getDentry().getType();
