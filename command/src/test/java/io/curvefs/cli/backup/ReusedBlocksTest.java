@@ -16,9 +16,18 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.ServerId;
+import io.curvefs.metaserver.backup.BackupReader;
+import io.curvefs.metaserver.backup.BackupWriter;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.proto.BackupRow;
+import io.curvefs.proto.BackupRows;
+import io.curvefs.proto.Cluster;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SpaceCheck;
 import io.curvefs.runtime.rpc.ClientCredentials;
+import io.curvefs.slice.FormatVersion;
+import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -193,6 +202,67 @@ class ReusedBlocksTest {
 
     assertThat(run("fsck", NAME, "--accept-reused")).isZero();
     assertThat(read("added")).hasSize(MIB);
+  }
+
+  @Test
+  void a_later_backup_loses_appends_within_a_block_once_an_earlier_one_has_been_used()
+      throws Exception {
+    for (String name : List.of("log", "idle")) {
+      write(name, 0);
+      writeAt(open(name), 0, 100);
+    }
+    backUp("monday");
+    writeAt(open("log"), 100, 100);
+    backUp("tuesday");
+
+    restore("monday");
+    mount();
+    writeAt(open("log"), 100, 10);
+    writeAt(open("log"), 110, 10);
+    writeAt(open("idle"), 100, 10);
+
+    restore("tuesday");
+    assertThat(lostFiles()).containsExactly("/log");
+    restore("monday");
+    assertThat(lostFiles()).isEmpty();
+  }
+
+  @Test
+  void a_restored_cluster_that_is_held_at_the_previous_format_works_without_records()
+      throws Exception {
+    unmount();
+    Files.write(directory.resolve("old"), heldAtPreviousFormat(cluster.backUp()));
+    restore("old");
+    mount();
+    writeAt(open("kept"), 0, 4096);
+    assertThat(read("kept")).startsWith(content("new", 4096));
+
+    write("fresh", 1);
+    backUpWhileMounted("night"); // contains the intent of that file
+    restore("night");
+    mount();
+    assertIntact("fresh");
+  }
+
+  private static byte[] heldAtPreviousFormat(byte[] backup) throws IOException {
+    BackupReader reader = new BackupReader(new ByteArrayInputStream(backup), "the backup");
+    ByteArrayOutputStream file = new ByteArrayOutputStream();
+    BackupWriter writer =
+        new BackupWriter(
+            file, reader.header().toBuilder().setFormatVersion(FormatVersion.PREVIOUS).build());
+    for (BackupRows rows = reader.next(); rows != null; rows = reader.next()) {
+      BackupRows.Builder changed = rows.toBuilder();
+      for (BackupRow.Builder row : changed.getRowsBuilderList()) {
+        if (rows.getGroup() == 0 && Arrays.equals(row.getKey().toByteArray(), RowKeys.cluster())) {
+          Cluster.Builder held = Cluster.parseFrom(row.getValue()).toBuilder();
+          held.getLimitsBuilder().setFormatHold(FormatVersion.PREVIOUS);
+          row.setValue(held.setFormatVersion(FormatVersion.PREVIOUS).build().toByteString());
+        }
+      }
+      writer.add(rows.getGroup(), changed.getRowsList());
+    }
+    writer.end();
+    return file.toByteArray();
   }
 
   @Test

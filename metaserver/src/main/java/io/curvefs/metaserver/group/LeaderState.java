@@ -360,17 +360,18 @@ public final class LeaderState {
   }
 
   /** Returns the reply's fields on write intents, for a request that has been applied. */
-  public MutateReply intentReply(MutateRequest request, Outcome outcome, RowView rows) {
+  public MutateReply intentReply(MutateRequest request, Outcome outcome, MetadataRaftGroup group) {
     MutateReply reply = intents.onApplied(request, outcome);
     long inode = request.getIntentBasis().getInode();
-    if (!request.getPutWriteIntent().getMayOverwrite() || inode <= 0) {
+    if (!request.getPutWriteIntent().getMayOverwrite() || inode <= 0 || !group.recordsReuse()) {
       return reply;
     }
     int fileSystem = request.getTarget().getFileSystem();
     return reply.toBuilder()
         .addAllUnrecordedVolumes(
             reuse(fileSystem)
-                .unrecorded(request.getPutWriteIntent(), new InodeId(inode), rows, fileSystem))
+                .unrecorded(
+                    request.getPutWriteIntent(), new InodeId(inode), group.rows(), fileSystem))
         .build();
   }
 

@@ -383,7 +383,7 @@ record MutationService(
               reply(outcome, leaseInfo)
                   .setNotice(
                       ChangeNoticeService.afterChange(leadership, request, plannedOn, outcome))
-                  .mergeFrom(leadership.intentReply(request, outcome, group.rows()))
+                  .mergeFrom(leadership.intentReply(request, outcome, group))
                   .setLowSpace(isScarce(leadership, outcome))
                   .setForegroundLoad(request.hasRemoveEntries() && group.foreground().isPresent())
                   .build());
@@ -425,7 +425,7 @@ record MutationService(
                 if (answered != null && answered.getKind() == Outcome.Kind.REPEATED) {
                   return CompletableFuture.completedFuture(
                       replayedReply(answered).toBuilder()
-                          .mergeFrom(leadership.intentReply(request, answered, group.rows()))
+                          .mergeFrom(leadership.intentReply(request, answered, group))
                           .build());
                 }
                 leadership.sentRefusals().record(request, refusal);

@@ -40,6 +40,7 @@ public record RestoredVolumeMarker(Map<Integer, ? extends RowView> groups, boole
     }
     RowView rows = Objects.requireNonNull(groups.get(group));
     Cluster cluster = coordinator.get(RowKeys.cluster(), Cluster.parser());
+    boolean hasRecords = cluster != null && cluster.getFormatVersion() > FormatVersion.PREVIOUS;
     coordinator.forEachRow(
         RowKeys.fileSystems(),
         row -> {
@@ -49,11 +50,11 @@ public record RestoredVolumeMarker(Map<Integer, ? extends RowView> groups, boole
             return;
           }
           if (ReuseSlot.of(fileSystem.getPartitionGroupsList(), group).isPresent()) {
-            if (!mayHaveRun) {
+            if (hasRecords && !mayHaveRun) {
               markBeingOverwritten(fileSystem.getId(), rows, write);
             }
             write.accept(restoredState(fileSystem, rows));
-          } else if (cluster != null && cluster.getFormatVersion() > FormatVersion.PREVIOUS) {
+          } else if (hasRecords) {
             // Without a reuse record, nothing shows that a file still has its blocks.
             markLost(fileSystem.getId(), rows, chunk -> true, write);
           }

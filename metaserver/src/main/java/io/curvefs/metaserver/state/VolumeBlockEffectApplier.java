@@ -10,7 +10,9 @@ import io.curvefs.proto.PunchHole;
 import io.curvefs.proto.ReserveBlocks;
 import io.curvefs.proto.ReturnBlocks;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.ChunkLayout;
 import io.curvefs.space.BlockRange;
+import io.curvefs.space.VolumeLayout;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -65,6 +67,9 @@ record VolumeBlockEffectApplier(
           after,
           dropped);
     }
+    if (commit.getStampsChunks() && commit.getLength() > inode.getLength()) {
+      stampLastBlock(inode);
+    }
     chunks.collect(inode.getId());
     long lengthBefore = inode.getLength();
     inodes.advanceDataVersion(inode);
@@ -78,6 +83,22 @@ record VolumeBlockEffectApplier(
     Timestamp ctime =
         commit.hasChanged() ? InodeRowUpdater.later(inode.getCtime(), commit.getChanged()) : time;
     inodes.writeResized(inode, lengthBefore, ctime);
+  }
+
+  /**
+   * An append takes the rest of the last block in place. That is like getting a block, because a
+   * cluster that is restored to the shorter file writes there without a record.
+   */
+  private void stampLastBlock(Inode.Builder inode) throws StalePlanException {
+    if (inode.getLength() % VolumeLayout.BLOCK_BYTES == 0) {
+      return;
+    }
+    int index = (int) (inode.getLength() / ChunkLayout.CHUNK_BYTES);
+    Chunk chunk = chunks.chunk(inode, index);
+    Chunk stamped = chunks.stamped(chunk);
+    if (chunk.getBlocksCount() > 0 && stamped.getAddedAt() != chunk.getAddedAt()) {
+      chunks.putBlocks(inode, index, stamped, chunk.getBlocksList(), List.of());
+    }
   }
 
   void punchHole(PunchHole punch) throws StalePlanException {

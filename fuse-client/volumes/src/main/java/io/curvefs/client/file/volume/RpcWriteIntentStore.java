@@ -22,6 +22,9 @@ record RpcWriteIntentStore(MetaClient meta, HeldSpaceClient held, ReuseRecorder 
   @Override
   public StoredIntent put(int group, WriteIntent intent, @Nullable IntentBasis basis)
       throws ErrorCodeException {
+    if (basis != null) { // an append in place can reach the data of a later backup
+      reuse.awaitFork(new RaftGroupId(group));
+    }
     Deadline deadline = Deadline.in(meta.scheduler(), meta.reads().operationTimeout());
     for (int step = 0; ; step++) {
       StoredIntent reply = meta.space().putIntent(new RaftGroupId(group), intent, basis);
