@@ -125,7 +125,16 @@ class VolumeCacheTest {
             Duration.ofMinutes(1),
             () -> sessions(pinned) + sessions(shared) + sessions(writer) >= sessions + 3);
 
-        for (Mount mount : List.of(writer, pinned, shared)) {
+        List<Mount> mounts = List.of(writer, pinned, shared);
+        if (!event.equals("rebuild")) { // the file no longer has the data of the backup
+          for (Mount mount : mounts) {
+            assertThat(Shell.tryBash(mount.root(), "md5sum db").err())
+                .as(event)
+                .contains("Input/output error");
+          }
+        }
+        cluster.run(List.of("fsck", NAME, "--accept-reused")).ok();
+        for (Mount mount : mounts) {
           assertThat(Shell.bash(mount.root(), "md5sum db")).as(event).isEqualTo(overwritten);
         }
       }
