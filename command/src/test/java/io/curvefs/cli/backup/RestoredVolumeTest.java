@@ -24,7 +24,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A restore brings back a file's earlier data version, while its volume keeps later overwrites. */
+/**
+ * A restore brings back a file's earlier data version, while its volume keeps later overwrites.
+ * Once an admin has accepted those, no cache may hide them.
+ */
 @Timeout(120)
 @Tag("extended")
 class RestoredVolumeTest {
@@ -46,9 +49,8 @@ class RestoredVolumeTest {
         reader.warmUp(file);
         assertThat(read(reader, file, false)).isEqualTo("monday");
         assertThat(reader.meta.fileSystem().getRestoredMillis()).isZero();
-        assertThat(
-                Curvefs.run("backup", backup, "--no-auth", "--meta=" + cluster.addresses().get(0)))
-            .isZero();
+        String meta = "--meta=" + cluster.addresses().get(0);
+        assertThat(Curvefs.run("backup", backup, "--no-auth", meta)).isZero();
 
         List<Long> restores = new ArrayList<>();
         for (String day : List.of("friday", "sunday")) {
@@ -63,6 +65,8 @@ class RestoredVolumeTest {
           }
 
           restores.add(reader.meta.fileSystem().getRestoredMillis());
+          assertThat(Curvefs.run("fsck", NAME, "--no-auth", meta)).as("overwritten").isOne();
+          assertThat(Curvefs.run("fsck", NAME, "--accept-reused", "--no-auth", meta)).isZero();
           assertThat(read(reader, file, false)).isEqualTo(day);
           reader.warmUp(file);
           long deviceReads = reader.deviceReads();
