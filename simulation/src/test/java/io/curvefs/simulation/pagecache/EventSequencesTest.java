@@ -56,6 +56,12 @@ class EventSequencesTest {
   }
 
   @Test
+  void two_opens_after_a_truncation_of_a_closed_file() {
+    allOrders(Start.CLOSED, 1, ALL_DELAYS, REMOTE_TRUNCATE, OPEN, OPEN, READ);
+    allOrders(Start.CLOSED, 1, Set.of(REPLY), WRITE, REMOTE_TRUNCATE, STAT, OPEN);
+  }
+
+  @Test
   void an_open_after_a_local_write_and_a_truncation() {
     allOrders(Start.SHORT, 1, Set.of(REPLY), WRITE, REMOTE_TRUNCATE, OPEN, READ, READ_END);
   }

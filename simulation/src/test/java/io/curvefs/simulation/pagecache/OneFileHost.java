@@ -58,7 +58,7 @@ final class OneFileHost {
     TIMEOUT
   }
 
-  /** The states from which sequences start. In each, a reader has the file open. */
+  /** The states from which sequences start. In all but the last, a reader has the file open. */
   enum Start {
     /** The kernel has the only page, which is padded. */
     SHORT,
@@ -69,7 +69,9 @@ final class OneFileHost {
     /** A stat has raised the length while an append was on its way, which has landed after it. */
     MOVED_APPEND,
     /** A new worker has served an append, but does not know the kernel's length. */
-    INHERITED_LOG
+    INHERITED_LOG,
+    /** Like {@link #LONG}, after the reader has closed the file. */
+    CLOSED
   }
 
   /**
@@ -101,12 +103,16 @@ final class OneFileHost {
   }
 
   void prepare(Start start) throws IOException {
-    if (start == Start.LONG) {
+    if (start == Start.LONG || start == Start.CLOSED) {
       run(Event.REMOTE_APPEND);
     }
     open();
     switch (start) {
       case SHORT, LONG -> run(Event.READ);
+      case CLOSED -> {
+        run(Event.READ);
+        mount().release(readers.remove(0).descriptor.handle);
+      }
       case LOG -> append();
       case MOVED_APPEND -> {
         appender = openWriter(Flags.O_WRONLY_APPEND);
@@ -125,6 +131,9 @@ final class OneFileHost {
   }
 
   void run(Event event) throws IOException {
+    if (readers.isEmpty() && (event == Event.READ || event == Event.READ_END)) {
+      return;
+    }
     switch (event) {
       case OPEN -> open();
       case READ -> {
@@ -154,6 +163,10 @@ final class OneFileHost {
     // docs/semantics.md: beside a writer, a new reader can get zeros after an earlier truncation.
     readers.add(new Reader(descriptor, version, writerOpens > closedWriters ? 0 : version));
     seenVersion = Math.max(seenVersion, version);
+    boolean isAlone = readers.size() == 1 && writerOpens == closedWriters && !descriptor.isDirect;
+    if (isAlone && inode().length() > (long) file.mostCellsSince(version) * CELL) {
+      throw violation(readers.get(0), "a length that any overlap with its short read would pad");
+    }
   }
 
   private void list() throws IOException {

@@ -10,10 +10,12 @@ import io.curvefs.client.meta.table.RecordWriter;
  * versions.
  *
  * @param length the version of the length, which may be encoded as {@link #unconfirmed}
+ * @param bytesMax the greatest length that the kernel was given since it last had to accept one.
+ *     While the file is open, its {@link KernelFileState} may know a greater one
  */
-public record CachedVersions(long length, long pages) {
+public record CachedVersions(long length, long pages, long bytesMax) {
   static final long NONE = ServedData.NO_PAGES;
-  static final CachedVersions NOTHING = new CachedVersions(NONE, NONE);
+  static final CachedVersions NOTHING = new CachedVersions(NONE, NONE, 0);
 
   /**
    * Encodes a version as unconfirmed, or decodes such a value. A version is unconfirmed if its
@@ -34,14 +36,23 @@ public record CachedVersions(long length, long pages) {
     return pages != NONE && pages != version;
   }
 
-  CachedVersions afterReply(long version) {
+  CachedVersions afterReply(long version, long bytes) {
     boolean isCertain = length == NONE || length == version;
-    return new CachedVersions(isCertain ? version : unconfirmed(version), pages);
+    return withLength(isCertain ? version : unconfirmed(version)).afterRaise(bytes);
+  }
+
+  CachedVersions afterRaise(long bytes) {
+    return new CachedVersions(length, pages, Math.max(bytesMax, bytes));
+  }
+
+  /** The kernel always accepts the reply to a truncate, but a newer reply may follow it. */
+  CachedVersions afterTruncateReply(long version, long bytes) {
+    return lastLength() <= version ? new CachedVersions(length, pages, bytes) : this;
   }
 
   CachedVersions afterLocalChange(long previous, long version) {
     return new CachedVersions(
-        advanced(length, previous, version), advanced(pages, previous, version));
+        advanced(length, previous, version), advanced(pages, previous, version), bytesMax);
   }
 
   private static long advanced(long cached, long previous, long version) {
@@ -52,21 +63,26 @@ public record CachedVersions(long length, long pages) {
   }
 
   CachedVersions withUnconfirmedLength() {
-    return length > NONE ? new CachedVersions(unconfirmed(length), pages) : this;
+    return length > NONE ? withLength(unconfirmed(length)) : this;
+  }
+
+  CachedVersions withLength(long version) {
+    return new CachedVersions(version, pages, bytesMax);
   }
 
   CachedVersions withPages(long version) {
-    return new CachedVersions(length, version);
+    return new CachedVersions(length, version, bytesMax);
   }
 
   byte[] encode() {
-    RecordWriter out = new RecordWriter().signed(length);
+    RecordWriter out = new RecordWriter().signed(length).unsigned(bytesMax);
     return (pages == NONE ? out : out.signed(pages - length)).toBytes();
   }
 
   static CachedVersions decode(byte[] record) {
     RecordReader in = new RecordReader(record);
     long length = in.signed();
-    return new CachedVersions(length, in.hasMore() ? length + in.signed() : NONE);
+    long bytesMax = in.unsigned();
+    return new CachedVersions(length, in.hasMore() ? length + in.signed() : NONE, bytesMax);
   }
 }

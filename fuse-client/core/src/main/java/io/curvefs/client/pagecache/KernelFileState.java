@@ -169,6 +169,9 @@ final class KernelFileState {
   List<KernelAction> onOpen(Attributes now, CachedVersions cached) {
     boolean hasLength = cached.length() == now.dataVersion();
     boolean isOlder = !hasLength && cached.lastLength() <= now.dataVersion();
+    if (isOlder && cached.bytesMax() > now.length()) {
+      recordIfGreatest(cached.bytesMax(), now.dataVersion() - 1);
+    }
     // The reply to the open drops the pages in time for the opener, but not for other readers.
     boolean othersHaveOldPages = isOlder && isShared && cached.pages() < now.dataVersion();
     return then(
@@ -194,24 +197,22 @@ final class KernelFileState {
   }
 
   /**
-   * Any other open is about to be answered. If another host has truncated the file while earlier
-   * readers are at work, a short read would not lower the kernel's length, because Linux ignores
-   * its result if it overlaps another one. The reset that lowers it may be waiting for a
-   * metaserver, and until it ends, the kernel pads short reads. The open is then refused the page
-   * cache.
+   * Any other open is about to be answered. If another host has truncated the file, a short read
+   * may not lower the kernel's length, because Linux ignores its result if it overlaps another one
+   * or a notification. The reset that lowers it may be waiting for a metaserver, and until it ends,
+   * the kernel pads short reads. The open is then refused the page cache.
    */
   List<KernelAction> onOpenEnding(
       long openedVersion, long openedLength, BooleanSupplier hasWriter) {
-    BooleanSupplier hasShrunkUnderReaders =
+    BooleanSupplier hasShrunk =
         () ->
-            isShared
-                && ((openedVersion > greatestVersion && openedLength < greatestLength)
+            ((openedVersion > greatestVersion && openedLength < greatestLength)
                     || openedLength < lengthBeforeReset)
                 && !hasWriter.getAsBoolean();
-    if (!hasShrunkUnderReaders.getAsBoolean()) {
+    if (!hasShrunk.getAsBoolean()) {
       return NOTHING;
     }
-    FollowUp refuse = () -> hasShrunkUnderReaders.getAsBoolean() ? List.of(REFUSE) : NOTHING;
+    FollowUp refuse = () -> hasShrunk.getAsBoolean() ? List.of(REFUSE) : NOTHING;
     return List.of(START_RESET, new Attempt(AWAIT_RESET, () -> NOTHING, refuse));
   }
 
@@ -230,6 +231,10 @@ final class KernelFileState {
 
   boolean isShared() {
     return isShared;
+  }
+
+  long greatestLength() {
+    return greatestLength;
   }
 
   // ---- replies with attributes ----

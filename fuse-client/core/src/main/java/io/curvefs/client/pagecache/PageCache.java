@@ -185,9 +185,11 @@ public final class PageCache implements FileDataListener {
   /** Removes a handle, and returns whether it was the file's last mappable one. */
   @CanIgnoreReturnValue
   public boolean release(CachedHandle handle) {
-    boolean isUnmapped = handle.file().onReleased(handle);
-    if (handle.file().isClosed()) {
-      files.remove(handle.file().inode);
+    CachedFile file = handle.file();
+    boolean isUnmapped = file.onReleased(handle);
+    if (file.isClosed()) {
+      versions.recordClose(file.inode, file.withState(KernelFileState::greatestLength));
+      files.remove(file.inode);
     }
     return isUnmapped;
   }
@@ -244,6 +246,7 @@ public final class PageCache implements FileDataListener {
    */
   public void beforeTruncateReply(Attributes now) {
     ifOpen(now.id(), file -> executor.run(file, state -> state.onTruncateReply(now)));
+    versions.recordTruncateReply(now);
   }
 
   /**
@@ -255,6 +258,7 @@ public final class PageCache implements FileDataListener {
     if (file != null && !executor.run(file, state -> state.onResetReply(now))) {
       throw new ErrorCodeException(ErrorCode.EAGAIN);
     }
+    versions.recordTruncateReply(now);
   }
 
   /** Records that this mount has set a file's length. */
@@ -273,7 +277,7 @@ public final class PageCache implements FileDataListener {
   public void invalidate(Attributes now) {
     dropPages(now.id());
     ifOpen(now.id(), file -> executor.run(file, state -> state.onDroppedForLock(now)));
-    versions.restore(now.id(), new CachedVersions(now.dataVersion(), now.dataVersion()));
+    versions.restore(now.id(), now.dataVersion(), now.dataVersion());
   }
 
   /** Brings the kernel's caches of an open file past another host's change. Blocks. */
@@ -287,7 +291,7 @@ public final class PageCache implements FileDataListener {
   public void catchUp(Attributes now) {
     if (!versions.isCurrent(now)) {
       follow(now, List.of(FileSpans.ALL), true);
-      versions.restore(now.id(), new CachedVersions(now.dataVersion(), now.dataVersion()));
+      versions.restore(now.id(), now.dataVersion(), now.dataVersion());
     }
   }
 

@@ -123,7 +123,7 @@ public final class StaleReadGuard {
       throw changed(now.id());
     }
     if (!pending.isPending(now)) {
-      cache.versions().restore(now.id(), new CachedVersions(version, version));
+      cache.versions().restore(now.id(), version, version);
     }
   }
 

@@ -14,8 +14,8 @@ import org.jspecify.annotations.Nullable;
  * page. Thread-safe.
  */
 public final class VersionTable {
-  /** The size of a record whose two versions are equal. */
-  private static final int FILE_BYTES = 20;
+  /** The size of a record whose two versions are equal, for a file of up to 2 MiB. */
+  private static final int FILE_BYTES = 23;
 
   private final Kernel kernel;
   private final InvalidationQueue drops;
@@ -45,8 +45,8 @@ public final class VersionTable {
    * Sets a file's versions, for example to those that {@link #versionsOf} returned in an earlier
    * worker.
    */
-  public void restore(InodeId inode, CachedVersions cached) {
-    versions.update(inode, before -> cached);
+  public void restore(InodeId inode, long length, long pages) {
+    versions.update(inode, before -> orNothing(before).withLength(length).withPages(pages));
   }
 
   /**
@@ -95,7 +95,7 @@ public final class VersionTable {
     versions.update(
         now.id(),
         known -> {
-          CachedVersions after = orNothing(known).afterReply(version);
+          CachedVersions after = orNothing(known).afterReply(version, now.length());
           boolean isOutdated = kernel.skipsOpens() && after.hasPagesOtherThan(version);
           if (isOutdated || isUntracked(known)) {
             drops.add(now.id(), false);
@@ -113,7 +113,9 @@ public final class VersionTable {
           if (isUntracked(known)) {
             drops.add(now.id(), false);
           }
-          return known == null ? new CachedVersions(version, version) : withPages(known, version);
+          return known == null
+              ? new CachedVersions(version, version, now.length())
+              : withPages(known, version);
         });
   }
 
@@ -133,6 +135,19 @@ public final class VersionTable {
   /** Records that the kernel's length lags behind its version, so that the next open raises it. */
   void doubtLength(InodeId inode) {
     versions.update(inode, known -> known == null ? null : known.withUnconfirmedLength());
+  }
+
+  /** Keeps the greatest length that the kernel has had of a file, once that is closed. */
+  void recordClose(InodeId inode, long bytesMax) {
+    versions.update(
+        inode,
+        known -> known == null || known.bytesMax() >= bytesMax ? null : known.afterRaise(bytesMax));
+  }
+
+  void recordTruncateReply(Attributes now) {
+    versions.update(
+        now.id(),
+        known -> known == null ? null : known.afterTruncateReply(now.dataVersion(), now.length()));
   }
 
   void remove(InodeId inode) {
@@ -165,7 +180,7 @@ public final class VersionTable {
     synchronized (handle.file()) {
       if (versionsOf(inode).length() < version) {
         kernel.invalidateAttributes(inode.value());
-        versions.update(inode, known -> new CachedVersions(version, orNothing(known).pages()));
+        versions.update(inode, known -> orNothing(known).withLength(version));
       }
     }
   }

@@ -38,10 +38,7 @@ final class VfsHandover implements HandoverParticipant {
     }
     for (StateRecord file : state.inherited(RecordKind.CACHED_VERSIONS)) {
       if (state.origin() == MountState.Origin.UPGRADE) { // otherwise requests were served since
-        files
-            .pageCache
-            .versions()
-            .restore(new InodeId(file.get(0)), new CachedVersions(file.get(1), file.get(2)));
+        files.pageCache.versions().restore(new InodeId(file.get(0)), file.get(1), file.get(2));
       }
       file.remove();
     }

@@ -296,7 +296,7 @@ class PageCacheTest {
   @Test
   void an_append_at_a_length_that_the_kernel_was_offered_waits_for_no_earlier_part() {
     KernelFileState state = new KernelFileState(4096);
-    state.onOpen(at(2, 10), new CachedVersions(2, 2));
+    state.onOpen(at(2, 10), new CachedVersions(2, 2, 10));
     state.onReply(at(1, 50)); // an older version, with this mount's appends
 
     assertThat(state.isEarly(50, 60)).isFalse();
