@@ -202,7 +202,7 @@ final class ChangeNoticeService {
               notices.isOfThisTerm(continued)
                   ? continued
                   : notices.notifyUpdaters(file, writer, kind == UpdateNotice.FLUSH))
-          .thenApply(left -> repeat(left).setShared(notices.hasOtherUpdaters(file, writer)))
+          .thenApply(left -> repeat(left).setShared(notices.checkOtherUpdaters(file, writer)))
           .thenCompose(reply -> group.barrier(leadership).thenApply(passed -> reply.build()));
     }
     long number = notices.inThisTerm(continued);

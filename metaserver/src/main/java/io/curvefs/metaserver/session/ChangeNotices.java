@@ -93,6 +93,7 @@ public final class ChangeNotices {
           watchers.computeIfAbsent(session, absent -> new Watcher(nanoTime.getAsLong()));
       onHeard(watcher);
       watcher.narrowed.clear();
+      watcher.warned.clear();
       long number = ++lastNumber;
       for (FileKey file : open) {
         ChangeNotice.Builder notice = ChangeNotice.newBuilder().setInode(file.inode().value());
@@ -242,6 +243,7 @@ public final class ChangeNotices {
     Watcher watcher = watchers.get(session);
     if (watcher != null) {
       watcher.narrowed.remove(file);
+      watcher.warned.remove(file);
     }
   }
 
@@ -277,7 +279,8 @@ public final class ChangeNotices {
   }
 
   /**
-   * Notifies the other sessions that may read and write a file in place.
+   * Notifies the other sessions that may read and write a file in place. Unless they must flush,
+   * each needs only one such notice, so that the ranks of a job do not all notify each other.
    *
    * @return the number to wait for, or 0 if there is no such session
    */
@@ -286,24 +289,41 @@ public final class ChangeNotices {
     ChangeNotice.Builder notice = ChangeNotice.newBuilder().setInode(file.inode().value());
     notice.setUpdated(true).setFlush(flushes);
     List<CompletableFuture<@Nullable Void>> woken = new ArrayList<>();
+    boolean isShared = false;
     long number;
     synchronized (this) {
       number = ++lastNumber;
       for (Map.Entry<SessionId, Long> open : others.entrySet()) {
         Watcher watcher = watchers.get(open.getKey());
         if (watcher != null && mayUpdate(file, open)) {
-          queue(open.getKey(), watcher, file, notice.build(), number);
-          woken.add(watcher.woken);
+          isShared = true;
+          if (!open.getValue().equals(watcher.warned.put(file, open.getValue())) || flushes) {
+            queue(open.getKey(), watcher, file, notice.build(), number);
+            woken.add(watcher.woken);
+          }
         }
       }
     }
     counters.notices.add(woken.size());
     woken.forEach(poll -> poll.complete(null));
-    return woken.isEmpty() ? 0 : number;
+    return isShared ? number : 0;
   }
 
-  /** Whether {@link #notifyUpdaters} would find a session. */
-  public boolean hasOtherUpdaters(FileKey file, SessionId session) {
+  /** Whether {@link #notifyUpdaters} would find a session. If not, the caller is told so. */
+  public boolean checkOtherUpdaters(FileKey file, SessionId session) {
+    if (hasOtherUpdaters(file, session)) {
+      return true;
+    }
+    synchronized (this) {
+      Watcher watcher = watchers.get(session);
+      if (watcher != null) {
+        watcher.warned.remove(file);
+      }
+    }
+    return hasOtherUpdaters(file, session); // one that has come meanwhile may have sent no notice
+  }
+
+  private boolean hasOtherUpdaters(FileKey file, SessionId session) {
     return opens.opensByOthers(file, session).entrySet().stream()
         .anyMatch(open -> mayUpdate(file, open));
   }

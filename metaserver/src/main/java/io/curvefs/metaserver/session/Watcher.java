@@ -25,6 +25,10 @@ final class Watcher {
       Watch.newBuilder().setSpan(FileSpans.ALL).setGrowth(true).build();
 
   final Map<FileKey, Watch> narrowed = new HashMap<>();
+
+  /** The number of each open that was notified of other updaters, and not called alone since. */
+  final Map<FileKey, Long> warned = new HashMap<>();
+
   long heardAt;
 
   /** When the session last polled after a silence of a whole lease period. */

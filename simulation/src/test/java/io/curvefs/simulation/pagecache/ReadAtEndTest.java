@@ -10,6 +10,8 @@ import io.curvefs.client.pagecache.PageCacheContract.Flags;
 import io.curvefs.simulation.pagecache.ScriptedHosts.Host;
 import io.curvefs.simulation.pagecache.ScriptedHosts.Storage;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -81,6 +83,47 @@ class ReadAtEndTest {
           other.open(hosts.file, Flags.O_RDWR).pwrite(PAGE, filled(2, 10));
 
           assertThat(first.pread(PAGE, PAGE)).isEqualTo(filled(2, 10));
+        });
+  }
+
+  @Test
+  void each_rank_is_notified_of_the_others_once() {
+    ScriptedHosts.run(
+        hosts -> {
+          List<Host> ranks = new ArrayList<>();
+          List<Descriptor> files = new ArrayList<>();
+          for (int i = 0; i < 6; i++) {
+            ranks.add(hosts.add());
+            files.add(ranks.get(i).open(hosts.file, Flags.O_RDWR));
+          }
+          hosts.settle();
+          int notices = ranks.stream().mapToInt(Host::notices).sum();
+
+          for (int i = 0; i < files.size(); i++) {
+            files.get(i).pwrite((long) i * PAGE, filled(i + 1, PAGE));
+          }
+
+          assertThat(ranks.stream().mapToInt(Host::notices).sum() - notices).isBetween(5, 6);
+          assertThat(files.get(0).pread(5 * PAGE, 2 * PAGE)).isEqualTo(filled(6, PAGE));
+        });
+  }
+
+  @Test
+  void a_host_that_is_alone_again_is_notified_of_the_next_writer() {
+    ScriptedHosts.run(
+        hosts -> {
+          Descriptor first = hosts.fill(hosts.add(), 1);
+          Host other = hosts.add();
+          hosts.settle();
+          for (int page = 1; page <= 2; page++) {
+            try (Descriptor late = other.open(hosts.file, Flags.O_RDWR)) {
+              late.pwrite((long) page * PAGE, filled(2, PAGE));
+              assertThat(first.pread((long) page * PAGE, 2 * PAGE)).isEqualTo(filled(2, PAGE));
+            }
+            hosts.cluster.pause(LEASE.multipliedBy(2));
+            assertThat(first.pread((page + 1L) * PAGE, PAGE)).isEmpty();
+            assertThat(first.pread((page + 1L) * PAGE, PAGE)).isEmpty(); // caches the length
+          }
         });
   }
 
