@@ -9,6 +9,7 @@ and call fsync and close. A row is the time until the last one has finished:
 The last mount then verifies the whole file. The JSON document also has each row's metadata requests.
 """
 
+import functools
 import os
 import random
 import timeit
@@ -43,11 +44,16 @@ def mount_ranks(bench: Fixture, build: Build) -> Ranks:
     return Ranks(build.name, [cluster.mount() for _ in range(bench.options.hosts)])
 
 
+@functools.cache
+def checkpoint(hosts: int, size: int) -> bytes:
+    generator = random.Random(0)
+    return b"".join(generator.randbytes(size) for _ in range(hosts))
+
+
 def measure(bench: Fixture, ranks: Ranks, row: str) -> None:
     (flags, extra_bytes), hosts = ROWS[row], len(ranks.mounts)
     size, name = bench.options.mib * MIB + extra_bytes, f"{bench.round}-{flags}"
-    generator = random.Random(0)
-    data = memoryview(b"".join(generator.randbytes(size) for _ in range(hosts)))
+    data = memoryview(checkpoint(hosts, size))
     first, last = ranks.mounts[0], ranks.mounts[-1]
 
     def save(rank: int) -> None:
@@ -65,7 +71,7 @@ def measure(bench: Fixture, ranks: Ranks, row: str) -> None:
         before = counters()
         run["seconds"] = timeit.timeit(lambda: parallel(save, range(hosts), hosts), number=1)
         run["requests"] = counters() - before
-    require((last.root / name).read_bytes() == data, f"{ranks.name} returned wrong data in '{row}'")
+    require((last.root / name).read_bytes() == data.obj, f"{ranks.name} returned wrong data in '{row}'")
     (last.root / name).unlink()
 
 

@@ -47,7 +47,12 @@ public final class NoticeBuilder {
         !isPrevious
             && (written.isEmpty() || written.stream().anyMatch(span -> span.getEnd() >= newEnd));
     if (mayHaveRegrown || after.getLength() > before.getLength() || newEnd > oldEnd) {
-      notice.setGrown(FileSpans.of(before.getLength(), newEnd));
+      // A hole before the written data still reads as zeros, and other ranks may be filling it.
+      long firstWritten =
+          oldEnd == before.getLength() && isExact(request, before)
+              ? written.stream().mapToLong(FileSpan::getBegin).min().orElse(0)
+              : 0;
+      notice.setGrown(FileSpans.of(Math.max(before.getLength(), firstWritten), newEnd));
     }
     notice.addAllOverwritten(overwritten.toList());
     boolean isWidened = overwritten.isWidened() || request.getCommitBlocks().getWidened();

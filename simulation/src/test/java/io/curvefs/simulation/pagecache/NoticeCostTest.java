@@ -93,6 +93,28 @@ class NoticeCostTest {
   }
 
   @Test
+  void a_commit_beyond_a_hole_leaves_the_ranks_in_that_hole_alone() {
+    ScriptedHosts.run(
+        hosts -> {
+          Host first = hosts.add();
+          Descriptor low = first.open(hosts.file, Flags.O_RDWR);
+          Descriptor high = hosts.add().open(hosts.file, Flags.O_RDWR);
+          hosts.settle();
+          low.pwrite(0, filled(2, PAGE));
+          low.pwrite(PAGE, filled(2, PAGE));
+          long kernelReads = first.kernelReads();
+
+          writeAndSync(high, 4 * PAGE, filled(3, PAGE));
+
+          assertThat(first.mount().requests("COMMIT")).isZero();
+          assertThat(low.pread(0, PAGE)).isEqualTo(filled(2, PAGE));
+          assertThat(first.kernelReads()).isEqualTo(kernelReads);
+          assertThat(low.pread(3 * PAGE, PAGE)).isEqualTo(filled(0, PAGE));
+          assertThat(low.pread(4 * PAGE, PAGE)).isEqualTo(filled(3, PAGE));
+        });
+  }
+
+  @Test
   void compaction_causes_no_notice() {
     ScriptedHosts.run(
         hosts -> {
