@@ -46,7 +46,7 @@ final class PendingWriteOperation {
         PendingWrite.newBuilder()
             .setWriter(given.getWriter())
             .setSequence(given.getSequence())
-            .setLength(given.getLength())
+            .setLength(lengthWith(given, inode))
             .setAppended(given.getAppended())
             .setEndsLine(given.getEndsLine())
             .setSession(session)
@@ -58,9 +58,18 @@ final class PendingWriteOperation {
                     .setPriorVersion(inode.getDataVersion()));
     planned.setWrite(write).clearWritten().clearWrittenExactly().clearServed();
     Effect.Builder effect = Effect.newBuilder().setMarkPending(planned);
-    return mark.hasServed()
+    return mark.hasServed() || given.getAppended()
         ? CommitObjectDataOperation.unlessChanged(inode, effect)
         : MutationPlan.of(id, effect);
+  }
+
+  /**
+   * An appender may have missed other mounts' appends. Its mark must extend the file all the same,
+   * or readers at the end would not wait for it. Only one more byte is certain to follow.
+   */
+  private static long lengthWith(PendingWrite write, Inode file) {
+    return Math.max(
+        write.getLength(), write.getAppended() ? PendingWrites.visibleLength(file) + 1 : 0);
   }
 
   static MutationPlan plan(DiscardPending discard, MutationPlanningContext context)

@@ -179,6 +179,33 @@ class OpenFileFollowsTest {
         });
   }
 
+  @Test
+  void a_follower_sees_a_journaled_append_of_a_host_that_has_missed_the_growth() {
+    int bytes = 20 * PAGE; // too many for the commit itself
+    ScriptedHosts.run(
+        hosts -> {
+          Host journaled = hosts.add(Storage.WRITE_BACK);
+          Host other = hosts.add();
+          Descriptor late = journaled.open(hosts.file, Flags.O_WRONLY_APPEND);
+          Descriptor log = other.open(hosts.file, Flags.O_WRONLY_APPEND);
+          Descriptor follower = other.open(hosts.file, Flags.O_RDONLY);
+          hosts.settle();
+          CompletableFuture<Void> uploads =
+              hosts.cluster.bucket().stallPutsOf(journaled.mount().process());
+          late.pwrite(0, filled(2, bytes));
+          writeAndSync(log, 0, filled(1, 50 + bytes));
+          assertThat(follower.readToEnd(0)).hasSize(50 + bytes);
+          late.fsync();
+
+          CompletableFuture<byte[]> read =
+              hosts.cluster.start(other.mount().process(), () -> follower.readToEnd(50 + bytes));
+          hosts.cluster.pause(Duration.ofSeconds(1));
+          uploads.complete(null);
+
+          assertThat(hosts.cluster.await(read)).isEqualTo(filled(2, bytes));
+        });
+  }
+
   /** Each host has a dirty page that the other's truncation makes it drop. */
   @ParameterizedTest
   @CsvSource({"BUCKET, false", "BUCKET, true", "WRITE_BACK, false", "VOLUME, false"})
