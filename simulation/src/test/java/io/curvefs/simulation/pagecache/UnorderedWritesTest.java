@@ -138,6 +138,32 @@ class UnorderedWritesTest {
         });
   }
 
+  @ParameterizedTest
+  @EnumSource(names = {"BUCKET", "WRITE_BACK"})
+  void a_mapped_page_does_not_repeat_its_hosts_append_over_another_hosts(Storage storage) {
+    int bytes = 20 * PAGE; // too many for the commit itself
+    ScriptedHosts.run(
+        hosts -> {
+          Host here = hosts.add(storage);
+          Host there = hosts.add();
+          Descriptor mapped = here.open(hosts.file, Flags.O_RDWR);
+          ScriptedHosts.writeAndSync(mapped, 0, filled(1, 100));
+          hosts.settle();
+          Descriptor.Mapping mapping = mapped.mmap();
+          mapping.load(0, 100);
+          Descriptor other = there.open(hosts.file, Flags.O_WRONLY_APPEND);
+          here.open(hosts.file, Flags.O_RDWR_APPEND).pwrite(0, filled(2, bytes));
+          mapping.store(0, filled(4, 10));
+          ScriptedHosts.writeAndSync(other, 0, filled(3, 50));
+
+          mapping.msync();
+
+          byte[] content = there.open(hosts.file, Flags.O_RDONLY).readToEnd(0);
+          assertThat(content).hasSize(150 + bytes).startsWith(filled(4, 10));
+          assertThat(content).containsSequence(filled(3, 50)).containsSequence(filled(2, bytes));
+        });
+  }
+
   @Test
   void journaled_writers_of_separate_ranges_need_one_mark_each_and_no_upload() {
     run(

@@ -25,7 +25,11 @@ record CommitBases(Map<Integer, List<Part<WriteOrigin>>> chunks) {
     }
     Map<Integer, RangeMap<Optional<WriteOrigin>>> written = new TreeMap<>();
     for (PendingBlock block : blocks) {
-      add(block, written.computeIfAbsent(block.chunk(), index -> new RangeMap<>(Optional.empty())));
+      if (!block.isAppend()) { // an append replaces nothing at its provisional offset
+        add(
+            block,
+            written.computeIfAbsent(block.chunk(), index -> new RangeMap<>(Optional.empty())));
+      }
     }
     written.forEach(
         (index, bases) -> {
