@@ -137,6 +137,10 @@ public final class ReadAheadPlanner {
     }
   }
 
+  public boolean hasReads() {
+    return reads > 0;
+  }
+
   /** Returns the run length to expect in the next columnar file, or 0 if this one does not tell. */
   public long columnRunBytes() {
     return columns == null ? 0 : columns.runBytes();

@@ -42,6 +42,10 @@ public final class ReadPatternTracker {
     streams.expectColumns(previousRunBytes);
   }
 
+  public synchronized boolean hasReads() {
+    return streams.hasReads();
+  }
+
   /** See {@link ReadAheadPlanner#columnRunBytes}. */
   public synchronized long columnRunBytes() {
     return streams.columnRunBytes();

@@ -375,27 +375,29 @@ class ReadPathTest {
   }
 
   @Test
-  void only_parquet_files_are_prefetched_no_further_than_the_column_of_the_previous_one()
+  void only_files_read_from_their_end_are_prefetched_no_further_than_the_previous_column()
       throws Exception {
     int length = 16 * MIB;
     List<InodeId> files = new ArrayList<>();
     try (LocalMount writer = new LocalMount(cluster, fileSystem)) {
-      for (String magic : List.of("PAR1", "PAR1", "PARE", "PAR1", "ckpt")) {
-        ByteBuffer data = content(0, length).put(length - 4, name(magic).toByteArray());
-        files.add(write(writer.vfs, InodeId.ROOT, "f" + files.size(), data));
+      for (int i = 0; i < 5; i++) {
+        files.add(write(writer.vfs, InodeId.ROOT, "f" + i, content(0, length)));
       }
     }
     try (LocalMount mount = new LocalMount(cluster, fileSystem)) {
-      for (InodeId file : files) {
+      for (InodeId file : files.subList(0, 4)) {
         mount.vfs.handles().release(openAndRead(mount.vfs, file, length - 4096, length));
       }
+      long zip = openAndRead(mount.vfs, files.get(4), 0, 4); // as torch.load begins
+      mount.vfs.reads().read(zip, length - 4096, ByteBuffer.allocate(4096));
+      mount.vfs.handles().release(zip);
       for (InodeId file : files.subList(0, 4)) {
         mount.vfs.handles().release(openAndRead(mount.vfs, file, 4 * MIB, 8 * MIB));
       }
       long before = received(mount);
       assertThat(before)
           .as("for each column 2 MiB in ranges and its block, and once the next block")
-          .isLessThanOrEqualTo((4 * (2 + 4) + 4) * MIB);
+          .isLessThanOrEqualTo((4 * (2 + 4) + 4 + 1) * MIB);
 
       long checkpoint = openAndRead(mount.vfs, files.get(4), 4 * MIB, 8 * MIB);
       while (received(mount) - before < 8 * MIB) {

@@ -19,7 +19,6 @@ import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.nio.charset.StandardCharsets;
 import java.util.concurrent.atomic.AtomicLong;
 
 /** A program that reads cold files through the real {@link ObjectFileReader} and its read-ahead. */
@@ -103,8 +102,6 @@ public final class SimulatedReader {
 
     public void readParquetFooter() throws IOException {
       read(length - FOOTER_BYTES, FOOTER_BYTES);
-      buffer.clear().put(StandardCharsets.US_ASCII.encode("PAR1"));
-      readAhead.onEndRead(stream, buffer, buffer.position(), length);
     }
 
     @Override

@@ -58,13 +58,14 @@ public final class CachedBlockReader {
                             readAheadBytesMax,
                             new ReadAheadPlanner(mount.credit),
                             mount.nanoTime)));
-    mount.parquet.onOpen(inode, shared);
+    mount.columnar.onOpen(inode, shared);
     return shared;
   }
 
   /** Records a read and starts the prefetches that follow from it. */
   public Read begin(
       ReadPatternTracker stream, BlockLayout layout, long offset, int length, long fileLength) {
+    mount.columnar.beforeRead(inode, stream, offset, fileLength);
     Read read =
         new Read(
             stream,
@@ -147,11 +148,6 @@ public final class CachedBlockReader {
     }
   }
 
-  /** See {@link ParquetFiles#onEndRead}. */
-  public void onEndRead(ReadPatternTracker stream, ByteBuffer data, int length, long fileLength) {
-    mount.parquet.onEndRead(inode, stream, data, length, fileLength);
-  }
-
   /** Whether the block is neither on disk nor in memory. */
   public boolean isCold(SliceBlockId id) {
     return cache.isWorthStreaming(id, ReadPattern.SHORT_RUN) && !cache.isInMemory(id);
@@ -168,7 +164,7 @@ public final class CachedBlockReader {
     ReadPatternTracker ended = tracker.getAndSet(null);
     if (ended != null) {
       ended.onClose();
-      mount.parquet.onClose(ended);
+      mount.columnar.onClose(ended);
     }
   }
 }

@@ -9,7 +9,7 @@ public final class MountReadAhead {
   final BlockCache cache;
   final LongSupplier nanoTime;
   final AtomicInteger streamedFiles = new AtomicInteger();
-  final ParquetFiles parquet = new ParquetFiles();
+  final ColumnarFiles columnar = new ColumnarFiles();
   final StreamCredit credit = new StreamCredit();
 
   public MountReadAhead(BlockCache cache, LongSupplier nanoTime) {

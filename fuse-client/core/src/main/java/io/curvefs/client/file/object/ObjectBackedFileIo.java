@@ -121,11 +121,7 @@ public final class ObjectBackedFileIo implements FileIo {
       return readWithPlacedAppends(stream, offset, dst);
     }
     chunks.requireVersion(attributes.dataVersion());
-    int length = reader.read(stream, offset, dst, attributes.length(), false);
-    if (offset + length == attributes.length()) {
-      blocks.onEndRead(stream, dst, length, attributes.length());
-    }
-    return length;
+    return reader.read(stream, offset, dst, attributes.length(), false);
   }
 
   @Override

@@ -87,9 +87,6 @@ final class CachedVolumeReader {
       return false;
     }
     dst.position(dst.position() + length);
-    if (offset + length == attributes.length()) {
-      blocks.onEndRead(shared, dst, length, attributes.length());
-    }
     return true;
   }
 

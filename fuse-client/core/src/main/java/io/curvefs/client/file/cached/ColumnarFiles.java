@@ -5,24 +5,18 @@ import com.github.benmanes.caffeine.cache.Caffeine;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.id.InodeId;
 import io.curvefs.slice.ChunkLayout;
-import java.nio.ByteBuffer;
-import java.nio.charset.StandardCharsets;
-import java.util.Set;
 
 /**
- * Recognizes the Parquet files of a mount when their footers are read, and passes the length of the
- * runs in one file on to the next, since a file may have too few row groups to learn from.
- * Thread-safe.
+ * Recognizes the files of a mount from which readers pick parts, such as Parquet, Arrow and ORC:
+ * their readers begin with the index at the end. Passes the length of the runs in one such file on
+ * to the next, since a file may have too few row groups to learn from. Thread-safe.
  *
  * <p>A file is remembered after its close, because readers open it once for the footer and again
  * for the columns.
  */
-final class ParquetFiles {
-  /** The last bytes of a file with a plain or an encrypted footer. */
-  private static final Set<ByteBuffer> MAGIC =
-      Set.of(StandardCharsets.US_ASCII.encode("PAR1"), StandardCharsets.US_ASCII.encode("PARE"));
-
-  private static final int MAGIC_BYTES = 4;
+final class ColumnarFiles {
+  /** A first read this close to the end is that of a footer. */
+  private static final long FOOTER_BYTES_MAX = 1 << 20;
 
   /** Read-ahead can waste little in a shorter file. */
   private static final long FILE_BYTES_MIN = 2L * ChunkLayout.BLOCK_BYTES;
@@ -40,16 +34,10 @@ final class ParquetFiles {
     }
   }
 
-  /**
-   * Inspects a read that reached the end of its file.
-   *
-   * @param data has the last byte of the file before its position
-   */
-  void onEndRead(
-      InodeId inode, ReadPatternTracker stream, ByteBuffer data, int length, long fileLength) {
+  void beforeRead(InodeId inode, ReadPatternTracker stream, long offset, long fileLength) {
     if (fileLength >= FILE_BYTES_MIN
-        && length >= MAGIC_BYTES
-        && MAGIC.contains(data.slice(data.position() - MAGIC_BYTES, MAGIC_BYTES))) {
+        && fileLength - offset <= FOOTER_BYTES_MAX
+        && !stream.hasReads()) {
       known.put(inode, true);
       stream.expectColumns(runBytes);
     }
