@@ -500,7 +500,9 @@ record NamespaceReadService(
 
   static ReadReply xattrNames(NamespaceRows namespace, ListXattrs list) throws ErrorCodeException {
     InodeId id = existing(namespace, list.getInode());
-    return ReadReply.newBuilder().addAllNames(namespace.xattrNames(id)).build();
+    return namespace.hasXattrsInRangeOf(id)
+        ? ReadReply.newBuilder().addAllNames(namespace.xattrNames(id)).build()
+        : ReadReply.newBuilder().setRangeHasNoXattrs(true).build();
   }
 
   private static InodeId existing(NamespaceRows namespace, long id) throws ErrorCodeException {

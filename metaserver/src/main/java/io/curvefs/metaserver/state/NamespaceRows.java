@@ -15,6 +15,7 @@ import io.curvefs.proto.Extent;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Partition;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -182,6 +183,12 @@ public record NamespaceRows(RowView view, int fileSystem) {
     return view.scan(RowKeys.xattrs(fileSystem, inode.value()), null, XATTRS_MAX).stream()
         .map(row -> ByteString.copyFrom(RowKeys.nameOf(row.key())))
         .toList();
+  }
+
+  /** Whether any of the 256 inodes whose keys differ only in their last byte has an xattr. */
+  public boolean hasXattrsInRangeOf(InodeId inode) {
+    byte[] prefix = RowKeys.xattrs(fileSystem, inode.value());
+    return !view.scan(Arrays.copyOf(prefix, prefix.length - 1), null, 1).isEmpty();
   }
 
   public @Nullable Partition partition(int index) {

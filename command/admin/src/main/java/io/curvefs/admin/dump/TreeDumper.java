@@ -138,8 +138,7 @@ public final class TreeDumper {
     }
     boolean mayHaveAny =
         rangeHasXattrs.computeIfAbsent(
-            id.value() >>> Byte.SIZE,
-            range -> !scanRange(RowKeys.xattrs(rows.fileSystem(), id.value()), 1).isEmpty());
+            id.value() >>> Byte.SIZE, range -> rows.hasXattrsInRangeOf(id));
     return mayHaveAny ? rows.xattrNames(id) : List.of();
   }
 

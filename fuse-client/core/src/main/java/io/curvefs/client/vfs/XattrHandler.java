@@ -140,7 +140,7 @@ public final class XattrHandler {
     if (!isStored(name)) {
       throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
-    return meta.reads().xattr(inode, name);
+    return namespace.xattrs().value(inode, name);
   }
 
   /**
@@ -148,7 +148,7 @@ public final class XattrHandler {
    * does not filter them.
    */
   public List<ByteString> list(CallerCredentials caller, InodeId inode) throws ErrorCodeException {
-    return Stream.concat(meta.reads().xattrNames(inode).stream(), aclXattrs.names(inode).stream())
+    return Stream.concat(namespace.xattrs().names(inode).stream(), aclXattrs.names(inode).stream())
         .filter(name -> !name.startsWith(TRUSTED) || caller.uid() == 0)
         .filter(name -> !name.equals(SnapshotDirectoryRule.MARKER))
         .toList();

@@ -74,7 +74,7 @@ public final class InodeCache {
   }
 
   /** Returns a version that an inode had before a request was sent, or 0. */
-  long versionBefore(InodeId inode, long requestSequence) {
+  public long versionBefore(InodeId inode, long requestSequence) {
     CachedInode known = inodes.get(inode);
     return known != null && known.cachedSequence <= requestSequence ? known.version : 0;
   }

@@ -58,6 +58,7 @@ public final class NamespaceClient implements FileAttributeCache {
   private final DirectoryReader directories;
   private final DirectoryListingCache directoryNames;
   private final FileOpener files;
+  private final XattrReader xattrs;
   private final OwnChunkChanges ownChunks;
   private final NamespaceMutator mutator;
   private final ContentMutator content;
@@ -97,6 +98,7 @@ public final class NamespaceClient implements FileAttributeCache {
     this.revalidator = new CacheRevalidator(meta, cache, options.leases());
     this.directoryNames = cache.directories();
     this.files = new FileOpener(meta.reads(), meta.opens(), cache);
+    this.xattrs = new XattrReader(meta.reads(), inodeCache);
     this.ownChunks = new OwnChunkChanges(inodeCache);
     this.locks = new LockClient(meta, this);
     this.uploads = new UploadWaiter(meta, this);
@@ -119,6 +121,7 @@ public final class NamespaceClient implements FileAttributeCache {
     this.revalidator = shared.revalidator;
     this.directoryNames = shared.directoryNames;
     this.files = shared.files;
+    this.xattrs = shared.xattrs;
     this.ownChunks = shared.ownChunks;
     this.locks = shared.locks;
     this.uploads = shared.uploads;
@@ -451,6 +454,10 @@ public final class NamespaceClient implements FileAttributeCache {
   /** Returns the usage of the file system; on volumes, that of the inode's poolset. */
   public FileSystemUsage usage(InodeId inode) throws ErrorCodeException {
     return UsageAggregator.of(meta, meta.fileSystem().hasVolumeStorage() ? poolSetOf(inode) : "");
+  }
+
+  public XattrReader xattrs() {
+    return xattrs;
   }
 
   // ---- files ----

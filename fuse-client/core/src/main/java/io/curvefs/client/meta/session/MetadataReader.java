@@ -433,10 +433,13 @@ public final class MetadataReader {
   }
 
   public List<ByteString> xattrNames(InodeId inode) throws ErrorCodeException {
+    return listXattrs(inode).getNamesList();
+  }
+
+  public ReadReply listXattrs(InodeId inode) throws ErrorCodeException {
     return read(
-            inode,
-            ReadRequest.newBuilder().setListXattrs(ListXattrs.newBuilder().setInode(inode.value())))
-        .getNamesList();
+        inode,
+        ReadRequest.newBuilder().setListXattrs(ListXattrs.newBuilder().setInode(inode.value())));
   }
 
   public Scheduler scheduler() {
