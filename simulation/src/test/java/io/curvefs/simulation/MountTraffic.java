@@ -42,6 +42,7 @@ public final class MountTraffic implements Network {
     final long number;
     final long at;
     boolean isApplied;
+    int inlineReadsSince;
 
     Received(long number, long at) {
       this.number = number;
@@ -75,6 +76,15 @@ public final class MountTraffic implements Network {
   /** Returns the age of a file's oldest notice for which the mount has sent no acknowledgement. */
   public Optional<Duration> unappliedFor(InodeId file) {
     return ageOfOldest(file, notice -> !notice.isApplied);
+  }
+
+  /** Returns how many inline blocks of the file the mount has requested since that notice. */
+  public int inlineReadsSinceUnapplied(InodeId file) {
+    return received(file.value()).stream()
+        .filter(notice -> !notice.isApplied)
+        .mapToInt(notice -> notice.inlineReadsSince)
+        .findFirst()
+        .orElse(0);
   }
 
   /** Returns the age of a file's oldest notice whose acknowledgement has had no response. */
@@ -112,6 +122,9 @@ public final class MountTraffic implements Network {
         || request instanceof MutateRequest
         || !acknowledgements(request).isEmpty()) {
       requests++;
+    }
+    if (request instanceof ReadRequest read && read.hasGetInlineBlock()) {
+      received(read.getGetInlineBlock().getInode()).forEach(notice -> notice.inlineReadsSince++);
     }
     for (NoticeAcknowledgement done : acknowledgements(request)) {
       received(done.getInode())

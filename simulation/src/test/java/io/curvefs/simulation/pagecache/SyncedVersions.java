@@ -14,7 +14,8 @@ import java.util.Map;
  * leases, or the writer has had a reason to stop waiting for it.
  *
  * <p>Each reason is a fault of that host, so an election or a split alone is none. After the
- * recovery, only a drop that is stuck behind a wait for a slow upload remains.
+ * recovery, only a drop that is stuck behind a slow transfer remains: a wait for an upload, or a
+ * distant host's read of many inline blocks, which a mount without caches fetches one by one.
  *
  * <p>With write-back, a host that is waiting for an upload of the file also learns late of growth.
  * No run has enough hosts for a crowd, so that exception does not apply.
@@ -25,6 +26,9 @@ final class SyncedVersions {
 
   /** How long a mount postpones growth, and a second for the work. */
   private static final Duration POSTPONEMENT = Duration.ofSeconds(3);
+
+  /** These take the distant host 2 s. */
+  private static final int MANY_INLINE_READS = 10;
 
   private final Testbed testbed;
   private final Simulation simulation;
@@ -40,9 +44,9 @@ final class SyncedVersions {
   /**
    * @param version the last one that the host must have
    * @param until the earliest time at which the host is known to have caught up
-   * @param isBehindUpload whether a wait for another host's upload has caused it
+   * @param isBehindTransfer whether a slow transfer has caused it
    */
-  private record Lag(int version, long until, boolean isBehindUpload) {}
+  private record Lag(int version, long until, boolean isBehindTransfer) {}
 
   SyncedVersions(Testbed testbed, InodeId file) {
     this.testbed = testbed;
@@ -66,8 +70,8 @@ final class SyncedVersions {
       int last = isLagging(host) ? lags.get(host.process()).version : synced;
       if (host.options().leases() && mayBeGivenUp(host, changedAt)) {
         long until = simulation.nanos() + (hasLease(host) ? lease.toNanos() : 0);
-        boolean isBehindUpload = isBehindUpload(host) || isDropStuckBehindUpload(host);
-        lags.put(host.process(), new Lag(last, until, isBehindUpload));
+        boolean isBehindTransfer = isBehindTransfer(host) || isDropStuckBehindTransfer(host);
+        lags.put(host.process(), new Lag(last, until, isBehindTransfer));
         simulation.trace(
             () -> "EXCUSED " + host.process() + " may miss " + version + " of " + file);
       }
@@ -80,17 +84,19 @@ final class SyncedVersions {
     return age.compareTo(lease.dividedBy(2)) > 0;
   }
 
-  private boolean isDropStuckBehindUpload(SimulatedMount host) {
+  private boolean isDropStuckBehindTransfer(SimulatedMount host) {
     return host.traffic()
         .unappliedFor(file)
         .filter(this::isOverdue)
         .filter(
-            age -> host.traffic().hasAwaitedUploadSince(file, simulation.nanos() - age.toNanos()))
+            age ->
+                host.traffic().hasAwaitedUploadSince(file, simulation.nanos() - age.toNanos())
+                    || host.traffic().inlineReadsSinceUnapplied(file) >= MANY_INLINE_READS)
         .isPresent();
   }
 
-  private boolean isBehindUpload(SimulatedMount host) {
-    return isLagging(host) && lags.get(host.process()).isBehindUpload;
+  private boolean isBehindTransfer(SimulatedMount host) {
+    return isLagging(host) && lags.get(host.process()).isBehindTransfer;
   }
 
   private boolean mayBeGivenUp(SimulatedMount host, long changedAt) {
@@ -140,7 +146,7 @@ final class SyncedVersions {
     if (!host.options().leases()) {
       return 0;
     }
-    boolean isExcused = testbed.isHealthy() ? isBehindUpload(host) : isLagging(host);
+    boolean isExcused = testbed.isHealthy() ? isBehindTransfer(host) : isLagging(host);
     return isExcused ? lags.get(host.process()).version : synced;
   }
 }
