@@ -526,18 +526,24 @@ public final class MetadataRaftGroup {
    * ID chosen by this call or by an earlier delivery of the same request.
    *
    * @param changer the requesting session, or null if unknown
+   * @param isInScope whether that session needs no recall
    */
   public CompletableFuture<Outcome> propose(
       LeaderState leader,
       Timestamp time,
       PrepareTransaction.Builder prepare,
-      @Nullable SessionId changer) {
+      @Nullable SessionId changer,
+      boolean isInScope) {
     if (leader.isDraining()) {
       return CompletableFuture.completedFuture(CONFLICT);
     }
     InodeChange change =
         beginTransactionPart(
-            leader, prepare.getFileSystem(), prepare.getEffectsList(), null, changer);
+            leader,
+            prepare.getFileSystem(),
+            prepare.getEffectsList(),
+            isInScope ? changer : null,
+            changer);
     // register before waiting: the transaction may end meanwhile
     leader.prepared(prepare.getId(), change);
     return proposeWithRecallTimeout(

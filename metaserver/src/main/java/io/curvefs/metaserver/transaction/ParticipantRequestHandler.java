@@ -65,7 +65,13 @@ public final class ParticipantRequestHandler {
                   prepare.getEffectsList(),
                   request.getRemovedNamesMillis());
         }
-        yield toReply(group.propose(leadership, request.getTime(), prepare.toBuilder(), changer));
+        yield toReply(
+            group.propose(
+                leadership,
+                request.getTime(),
+                prepare.toBuilder(),
+                changer,
+                request.getIsInScope()));
       }
       case FINISH -> propose(group, leadership, entry.setFinish(request.getFinish()));
       case CREATE_PARTITION ->

@@ -254,6 +254,9 @@ public record TransactionDriver(
               .setTime(request.getTime())
               .setSession(requestId.getSession())
               .setRemovedNamesMillis(request.getRemovedNamesMillis())
+              .setIsInScope(
+                  group.value() == request.getScope().getLinkedGroup()
+                      && ChangedInodes.areInScope(request, effects))
               .setPrepare(prepare)
               .build();
       return GroupResponseWaiter.awaitRemote(

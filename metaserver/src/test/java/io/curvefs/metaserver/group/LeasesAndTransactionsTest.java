@@ -100,7 +100,8 @@ class LeasesAndTransactionsTest {
         group.leadership(),
         process.now(),
         PrepareTransaction.newBuilder().setId(ID).setFileSystem(FILE_SYSTEM).addEffects(effect),
-        null);
+        null,
+        false);
   }
 
   private CompletableFuture<Outcome> decide() {

@@ -11,6 +11,7 @@ import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -167,6 +168,9 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
     private final long sentAt = nanoTime.getAsLong();
     private final @Nullable List<InodeId> scope;
     private final Set<EntryName> removed;
+
+    /** See {@link #extendScope}. */
+    private volatile @Nullable PendingMutation elsewhere;
 
     private PendingMutation(
         RaftGroupId group,
@@ -348,6 +352,14 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
     return change;
   }
 
+  /**
+   * Adds an inode of another group to a mutation that is not sent yet. The response does not list
+   * that inode, so its lease ends with the mutation, whatever the outcome.
+   */
+  public void extendScope(PendingMutation change, RaftGroupId group, InodeId inode) {
+    change.elsewhere = beginMutation(group, List.of(inode), Set.of());
+  }
+
   private void endRemovals(PendingMutation change) {
     for (EntryName name : change.removed) {
       removals.computeIfPresent(
@@ -383,6 +395,10 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
    * @return a stamp for checking whether the response is still valid
    */
   public LeaseStamp completeMutation(PendingMutation change, Collection<InodeId> inodes) {
+    PendingMutation elsewhere = change.elsewhere;
+    if (elsewhere != null) {
+      var unused = completeMutation(elsewhere, Objects.requireNonNull(elsewhere.scope));
+    }
     long number = sequence.incrementAndGet();
     inodes.forEach(inode -> changed.accumulateAndGet(bucket(inode), number, Math::max));
     listeners.forEach(listener -> inodes.forEach(inode -> listener.endLease(inode, false)));
@@ -427,6 +443,10 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
    * later.
    */
   public synchronized void markInDoubt(PendingMutation change) {
+    PendingMutation elsewhere = change.elsewhere;
+    if (elsewhere != null) {
+      markInDoubt(elsewhere);
+    }
     RaftGroupId group = change.group;
     change.stamp.inFlight.remove(change);
     Lease held = leases.get(group);

@@ -492,12 +492,29 @@ public final class MutationSender {
     if (!removed.isEmpty()) { // only now that these names cannot be pinned again
       request.setRemovedNamesMillis(kernelNames.beginRemoval(removed));
     }
+    if (request.hasLink()) {
+      extendToLinkedFile(request, group, change);
+    }
     request.setLease(change.lease());
     BlockReservationRetryQueue.SlottedRequest slotted =
         new BlockReservationRetryQueue.SlottedRequest(group, session, slot, request.build());
     return isNoted && where != null
         ? sendNoted(slotted, where, change, deadline)
         : send(slotted, where, change, deadline, slotted::releaseSlot);
+  }
+
+  /** Saves a recall for each link of a tree, and the request for the attributes that follows. */
+  private void extendToLinkedFile(
+      MutateRequest.Builder request,
+      RaftGroupId home,
+      MetadataReadLeaseTracker.PendingMutation change) {
+    InodeId file = new InodeId(request.getLink().getInode());
+    RaftGroupId group = routes.knownGroupOf(file);
+    request.getScopeBuilder().clearLinkedGroup();
+    if (group != null && !group.equals(home)) {
+      request.getScopeBuilder().setLinkedGroup(group.value());
+      leases.extendScope(change, group, file);
+    }
   }
 
   /** Keeps the slot, and so the group's stored reply, until the kernel has its own reply. */
