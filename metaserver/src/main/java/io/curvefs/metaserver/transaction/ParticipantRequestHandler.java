@@ -167,12 +167,20 @@ public final class ParticipantRequestHandler {
         : queue.uploadsInFlight().thenApply(ended -> reply);
   }
 
-  /** The order of updates is known for one term, so a request is valid only in that term. */
+  /**
+   * The order of updates is known for one term, so a request is valid only in that term. It also
+   * waits for a prepared rename, which sets the quotas of its plan when it finishes.
+   */
   private static CompletableFuture<ParticipateReply> moveIntoTrees(
       MetadataRaftGroup group, LeaderState leadership, MoveIntoTrees move, LogEntry.Builder entry) {
     if (move.getTerm() != leadership.term()) {
       return CompletableFuture.completedFuture(
           ParticipateReply.newBuilder().setCurrentTerm(leadership.term()).build());
+    }
+    if (move.getInodesList().stream()
+        .map(set -> RowKeys.inode(move.getFileSystem(), set.getInode()))
+        .anyMatch(key -> TransactionLocks.isHeld(group.rows(), key))) {
+      return RpcErrors.failedWith(ErrorCode.BUSY, "a transaction is changing an inode");
     }
     Mutation.Builder mutation = entry.getMutationBuilder().setFileSystem(move.getFileSystem());
     move.getInodesList().forEach(set -> mutation.addEffectsBuilder().setSetTrees(set));
