@@ -300,11 +300,11 @@ public final class DataWorkload implements Workload {
     scenario.await(
         "gc deletes all other objects",
         () -> {
-          if (!checker.dataObjects().isEmpty()) {
+          if (!sweeper.remaining().isEmpty()) {
             sweeper.sweep(scenario.observer());
             simulation.driver().pause(Duration.ofSeconds(3));
           }
-          return checker.dataObjects().isEmpty();
+          return sweeper.remaining().isEmpty();
         });
   }
 }

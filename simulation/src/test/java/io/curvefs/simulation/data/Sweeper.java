@@ -1,5 +1,6 @@
 package io.curvefs.simulation.data;
 
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.simulation.GcRun;
@@ -7,6 +8,7 @@ import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedMount;
 import java.io.IOException;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
@@ -62,6 +64,14 @@ final class Sweeper {
         outlivedSessions.contains(session)
             || (mount != null && mount.isAlive() && !checker.isLive(session));
     return session != 0 && (haveWritersEnded || !isOutlived);
+  }
+
+  /**
+   * Returns the objects that a sweep may give up. It keeps those of the observer's live session.
+   */
+  List<String> remaining() throws ErrorCodeException {
+    int observer = scenario.observer().meta().session().value();
+    return checker.dataObjects().stream().filter(key -> sessionOf(key) != observer).toList();
   }
 
   /** From now on every object appears old. */
