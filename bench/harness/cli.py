@@ -44,8 +44,10 @@ def parse(name: str, suite: ModuleType | None, words: list[str]) -> argparse.Nam
     names = peers + ["CurveFS"] * (not options.peers_only) + ["baseline"] * bool(options.baseline)
     if not names or len(set(names)) < len(names):
         parser.error("give at least one system, and each --peer a name of its own")
-    if unknown := dict(options.warm + getattr(options, "uncached", [])).keys() - peers:
+    if unknown := dict(options.warm + options.second + getattr(options, "uncached", [])).keys() - peers:
         parser.error(f"no peer is named {unknown.pop()}")
+    if missing := [path for _, path in options.second if not Path(path).is_dir()]:
+        parser.error(f"{missing[0]} is not a directory")
     if options.baseline and not (options.baseline / "bin/curvefs").exists():
         parser.error(f"--baseline: {options.baseline} has no bin/curvefs")
     if problem := suite and hasattr(suite, "check_options") and suite.check_options(options):

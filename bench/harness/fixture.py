@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from harness import usage
-from harness.cluster import DATA_GROUPS, FILE_SYSTEM, KEYS, Build, Cluster, Directory, System
+from harness.cluster import DATA_GROUPS, FILE_SYSTEM, KEYS, Build, Cluster, Directory, Mount, System
 from harness.host import HOME, MIB, Finished, Host, install, progress, require
 from harness.report import Json, number
 from harness.store import Store, start_store
@@ -92,6 +92,15 @@ class Fixture:
         self.host.callback(shutil.rmtree, root)
         self.host.callback(peer.cache, "evict", root)
         return peer
+
+    def second_host(self, first: Directory) -> Directory:
+        """Returns the same directory in a mount with its own caches."""
+        if isinstance(first, Mount):
+            return first.cluster.mount()
+        if parent := dict(self.options.second).get(first.name):
+            return Directory(first.name, self.host, Path(parent, first.root.name).resolve())
+        progress(f"warning: without --second, {first.name} serves the rows of the second host from its caches")
+        return first
 
     def turns[T](self, systems: Sequence[T], warmups: int = 0) -> Iterator[T]:
         """Yields each system once a round, in alternating order. Warm-up rounds are not recorded."""

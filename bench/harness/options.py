@@ -53,17 +53,20 @@ class Parser(argparse.ArgumentParser):
 
         self.add_argument("--only", type=parse, default=names, metavar="PARTS", help=f"some of {','.join(names)}")
 
-    def peers(self) -> None:
+    def peers(self, second: bool = False) -> None:
         """Adds the options of a suite that works on any file system."""
         peer_help = "another mounted file system; the command evicts a directory ({}) from its caches"
         self.add_argument("--peer", type=peer, action="append", metavar="NAME=DIR[=COMMAND]", help=peer_help)
         warm_help = "loads a directory ({}) into a peer's disk cache"
         self.add_argument("--warm", type=assignment, action="append", metavar="NAME=COMMAND", help=warm_help)
         self.flag("--peers-only", "do not start and measure this checkout")
+        if second:
+            second_help = "a peer's directory in another mount with a cache of its own"
+            self.add_argument("--second", type=assignment, action="append", metavar="NAME=DIR", help=second_help)
 
     def shared(self) -> None:
         add = self.add_argument
-        self.set_defaults(peer=[], warm=[], peers_only=False)
+        self.set_defaults(peer=[], warm=[], second=[], peers_only=False)
         add("--baseline", type=directory, metavar="DIR", help="also measure this built checkout or unpacked package")
         self.count("--rounds", 3, "measurements of each row")
         self.count("--warmup-rounds", 0, "unrecorded rounds that come first, if the suite has fewer", 0)

@@ -23,7 +23,7 @@ from pathlib import Path
 from harness.cluster import Build, Directory, Mount, System
 from harness.fixture import Fixture
 from harness.host import MIB
-from harness.options import Parser, assignment
+from harness.options import Parser
 from harness.report import Json
 from harness.workloads import Item, Load
 from suites.saves import await_empty_journal
@@ -48,9 +48,7 @@ class Hosts(System):
 
 
 def add_options(parser: Parser) -> None:
-    parser.peers()
-    second_help = "a peer's directory in a reader's mount, with a cache of its own"
-    parser.add_argument("--second", type=assignment, action="append", default=[], metavar="NAME=DIR", help=second_help)
+    parser.peers(second=True)
     parser.count("--mib", 1024, "size of the file")
     parser.count("--upload-mbps", 20, "the writer's upload limit in MB/s")
 

@@ -14,14 +14,13 @@ an fsync.
 import sys
 import time
 import zipfile
-from argparse import Namespace
 from collections import Counter
 from pathlib import Path
 
 from harness.cluster import LIVENESS, Build, Directory, Mount, server_counters
 from harness.fixture import Fixture
-from harness.host import Host, install, progress, require
-from harness.options import Parser, assignment
+from harness.host import Host, install, require
+from harness.options import Parser
 from harness.workloads import PIP, numpy_wheel
 
 SMOKE = "--commits=3 --appends=5 --latency-millis=0"
@@ -55,13 +54,7 @@ class Workspace:
 
     def __init__(self, bench: Fixture, inputs: Inputs, writer: Directory) -> None:
         self.bench, self.options, self.inputs, self.writer = bench, bench.options, inputs, writer
-        self.reader = writer
-        if isinstance(writer, Mount):
-            self.reader = writer.cluster.mount()
-        elif parent := dict(self.options.second).get(writer.name):
-            self.reader = Directory(writer.name, bench.host, Path(parent, writer.root.name).resolve())
-        else:
-            progress(f"warning: without --second, {writer.name} serves the rows of the second host from its caches")
+        self.reader = bench.second_host(writer)
 
     def measure(self, system: Directory, row: str, *command: object) -> str:
         ports = system.cluster.metrics_ports if isinstance(system, Mount) else []
@@ -120,23 +113,12 @@ class Workspace:
 
 
 def add_options(parser: Parser) -> None:
-    parser.peers()
-    second_help = "a peer's directory in a second mount with a cache of its own"
-    parser.add_argument("--second", type=assignment, action="append", default=[], metavar="NAME=DIR", help=second_help)
+    parser.peers(second=True)
     parser.parts("tar", "git", "pip", "sqlite", "log")
     parser.count("--commits", 50, "number of SQLite commits")
     parser.count("--appends", 200, "number of appends to the log")
     parser.count("--replicated", 3, "also measure a cluster of so many metaservers; 0: none", 0)
     parser.flag("--new-clusters", "start new metaservers and mounts for every round; ignores --replicated")
-
-
-def check_options(options: Namespace) -> str | None:
-    for name, path in options.second:
-        if name not in [peer[0] for peer in options.peer]:
-            return f"no peer is named {name}"
-        if not Path(path).is_dir():
-            return f"{path} is not a directory"
-    return None
 
 
 def run_on_new_clusters(bench: Fixture, inputs: Inputs) -> None:

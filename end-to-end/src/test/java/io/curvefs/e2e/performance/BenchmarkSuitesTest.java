@@ -168,6 +168,7 @@ class BenchmarkSuitesTest {
         "cached-opens",
         "ceilings",
         "disk-replacement",
+        "everyday",
         "first-files",
         "footprint",
         "fresh-reads",
