@@ -60,7 +60,7 @@ final class ServedBytes implements ServedData {
   @GuardedBy("this")
   private long writtenIn;
 
-  /** The reads in progress that no change of this mount has overlapped. */
+  /** The reads in progress that began since the bases were last discarded. */
   @GuardedBy("this")
   private final List<PageRead> reads = new ArrayList<>();
 
@@ -69,6 +69,9 @@ final class ServedBytes implements ServedData {
   /** A read into the page cache. It has no equal. */
   static final class PageRead {
     private final FileSpan span;
+
+    /** Covers the blocks that this mount has changed during the read. */
+    private FileSpan spoiled = FileSpans.of(0, 0);
 
     private PageRead(FileSpan span) {
       this.span = span;
@@ -193,12 +196,24 @@ final class ServedBytes implements ServedData {
    */
   synchronized void endRead(PageRead read, ByteBuffer data, long version) {
     long begin = read.span.getBegin();
-    FileSpan span = FileSpans.of(begin, begin + data.remaining());
-    if (!reads.remove(read)) {
-      ranges.forget(span);
-      checksums.remove(begin, span.getEnd());
+    long end = begin + data.remaining();
+    FileSpan spoiled = reads.remove(read) ? read.spoiled : FileSpans.ALL;
+    long from = Math.min(Math.max(spoiled.getBegin(), begin), end);
+    long to = Math.min(Math.max(spoiled.getEnd(), begin), end);
+    if (from < to) {
+      ranges.forget(FileSpans.of(from, to));
+      checksums.remove(from, to);
+    }
+    onRead(begin, data.slice(data.position(), (int) (from - begin)), version);
+    onRead(to, data.slice(data.position() + (int) (to - begin), (int) (end - to)), version);
+  }
+
+  @GuardedBy("this")
+  private void onRead(long begin, ByteBuffer data, long version) {
+    if (!data.hasRemaining()) {
       return;
     }
+    FileSpan span = FileSpans.of(begin, begin + data.remaining());
     checksums.onRead(begin, data);
     if (isAllZeros(data)) {
       copies.remove(begin, span.getEnd());
@@ -299,7 +314,14 @@ final class ServedBytes implements ServedData {
 
   @GuardedBy("this")
   private void spoilReads(FileSpan changed) {
-    reads.removeIf(read -> FileSpans.overlap(read.span, changed));
+    for (PageRead read : reads) {
+      if (FileSpans.overlap(read.span, changed)) {
+        long last = Math.min(changed.getEnd(), read.span.getEnd()) - 1;
+        FileSpan blocks =
+            FileSpans.of(changed.getBegin() / BLOCK * BLOCK, last / BLOCK * BLOCK + BLOCK);
+        read.spoiled = FileSpans.around(read.spoiled, blocks);
+      }
+    }
   }
 
   /** Records an append at its provisional offset; see {@link AppendPart#shownAt}. */

@@ -190,6 +190,40 @@ class RepeatedBytesTest {
     on.assertHolds(filled(8 * 4096, 2));
   }
 
+  @ParameterizedTest
+  @ValueSource(ints = {0, 1, 2})
+  void a_write_during_a_read_spoils_only_the_base_of_its_own_page(int page) throws IOException {
+    create(3 * 4096);
+    ServedBytes served = (ServedBytes) on.file.served();
+    served.start(ServedData.NO_PAGES);
+    long version = on.meta.attributes(INODE).dataVersion();
+    ServedBytes.PageRead read = served.beginRead(0, 3 * 4096);
+    on.write(4096 + 7, filled(1, 5));
+    served.endRead(read, ByteBuffer.wrap(filled(3 * 4096, 1)), version);
+    on.file.flush();
+    byte[] expected = filled(3 * 4096, 1);
+    expected[4096 + 7] = 5;
+    int at = page * 4096;
+    byte[] changed = Arrays.copyOfRange(expected, at, at + 4096);
+    changed[0] = 2;
+    writeBack(on.file, at, changed);
+    VolumeFile other = on.openElsewhere();
+    other.write(at + 100, ByteBuffer.wrap(filled(1, 9)));
+    other.flush();
+    expected[at + 100] = 9;
+
+    version = on.meta.attributes(INODE).dataVersion();
+    served.onChangedElsewhere(FileSpans.of(at + 100, at + 101), version, true);
+
+    if (page == 1) {
+      assertThatThrownBy(on.file::flush).hasMessageContaining("was dropped");
+    } else {
+      on.file.flush();
+      expected[at] = 2;
+    }
+    on.assertHolds(expected);
+  }
+
   @Test
   void a_mapped_page_does_not_repeat_an_append_that_has_moved() throws IOException {
     create(10);
