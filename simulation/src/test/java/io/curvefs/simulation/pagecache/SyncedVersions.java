@@ -1,6 +1,7 @@
 package io.curvefs.simulation.pagecache;
 
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.SimulatedMount;
@@ -13,9 +14,10 @@ import java.util.Map;
  * is the last one whose fsync, msync, close or truncate has returned, unless the host has no
  * leases, or the writer has had a reason to stop waiting for it.
  *
- * <p>Each reason is a fault of that host, so an election or a split alone is none. After the
- * recovery, only a drop that is stuck behind a slow transfer remains: a wait for an upload, or a
- * distant host's read of many inline blocks, which a mount without caches fetches one by one.
+ * <p>Each reason is a fault of that host, or a frozen leader, which cuts off all hosts. An election
+ * or a split alone is none. After the recovery, only a drop that is stuck behind a slow transfer
+ * remains: a wait for an upload, or a distant host's read of many inline blocks, which a mount
+ * without caches fetches one by one.
  *
  * <p>With write-back, a host that is waiting for an upload of the file also learns late of growth.
  * No run has enough hosts for a crowd, so that exception does not apply.
@@ -106,11 +108,22 @@ final class SyncedVersions {
     long since = simulation.nanos() - AFTERMATH.toNanos();
     boolean wasCutOff =
         host.process().wasSuspendedSince(since)
+            || (!hasLease(host) && wasLeaderSuspendedSince(host, since))
             || testbed.cluster().network().wasDisturbedSince(host.process().name(), since);
     return wasCutOff
         && (!hasLease(host)
             || simulation.nanos() - changedAt >= lease.toNanos()
             || host.traffic().unacknowledgedFor(file).filter(this::isOverdue).isPresent());
+  }
+
+  private boolean wasLeaderSuspendedSince(SimulatedMount host, long nanos) {
+    int group = host.meta().fileSystem().getPartitionGroups(file.partition());
+    return testbed
+        .cluster()
+        .raft()
+        .leader(new RaftGroupId(group))
+        .filter(leader -> leader.wasSuspendedSince(nanos))
+        .isPresent();
   }
 
   private boolean hasLease(SimulatedMount host) {
