@@ -22,8 +22,8 @@ final class Preloader {
   static void startFor(String command) {
     switch (command) {
       case "warmup" -> start(WarmupControlClient::preload);
-      case "clone", "umount" -> start(ControlChannel::preload);
-      case "dump", "mount", "status" -> start(Preloader::loadTls);
+      case "clone", "job", "remove", "snapshot", "umount" -> start(ControlChannel::preload);
+      case "clients", "dump", "mount", "status" -> start(Preloader::loadTls);
       case "info", "summary" -> start(Preloader::loadForThisUser);
       default -> {}
     }
