@@ -2,7 +2,7 @@ package io.curvefs.client.file;
 
 import java.io.IOException;
 
-/** A write or flush that the callee runs at the right moment. */
+/** A read, write or flush that the callee runs at the right moment. */
 @FunctionalInterface
 public interface IoAction {
   void run() throws IOException;

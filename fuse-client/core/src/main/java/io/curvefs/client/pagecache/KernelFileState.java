@@ -21,6 +21,7 @@ import io.curvefs.client.pagecache.KernelAction.Idle;
 import io.curvefs.client.pagecache.KernelAction.RaiseLength;
 import io.curvefs.client.pagecache.KernelAction.Then;
 import io.curvefs.client.pagecache.KernelAction.TryRaiseLength;
+import io.curvefs.client.pagecache.RecentPageReads.RunningRead;
 import io.curvefs.proto.FileSpan;
 import java.util.ArrayList;
 import java.util.List;
@@ -554,6 +555,17 @@ final class KernelFileState {
     }
   }
 
+  void onReadBegun(RunningRead read) {
+    if (reads != null) {
+      reads.begin(read);
+    }
+  }
+
+  /** Returns whether the read may lack a write that it has overtaken. */
+  boolean onReadEnded(RunningRead read) {
+    return reads != null && reads.end(read);
+  }
+
   /**
    * A read has found the end of the file. It is refused if appends have left the kernel's length
    * greater, as after another host's truncation, because the kernel might pad the data with zeros.
@@ -585,7 +597,7 @@ final class KernelFileState {
       return List.of(START_DROP);
     }
     boolean isOvertaken =
-        isResent || (reads != null && reads.haveOvertaken(write.id(), at, write.bytes()));
+        (reads != null && reads.haveOvertaken(write.id(), at, write.bytes())) || isResent;
     return isOvertaken ? List.of(START_DROP, AWAIT_DROPS) : NOTHING;
   }
 

@@ -2,7 +2,9 @@ package io.curvefs.client.pagecache;
 
 import io.curvefs.client.file.FileAttributeView.AttributeSource;
 import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.IoAction;
 import io.curvefs.client.pagecache.KernelWrite.Written;
+import io.curvefs.client.pagecache.RecentPageReads.RunningRead;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import java.io.IOException;
@@ -39,6 +41,25 @@ public final class PageCacheIo {
       file.record(state -> state.onRead(id, offset, bytes));
     } finally {
       file.record(KernelFileState::onReadWaitEnded);
+    }
+  }
+
+  /** Runs a read into the page cache, and runs it again if it has overtaken a write. */
+  public void read(CachedHandle handle, long offset, ByteBuffer dst, IoAction read)
+      throws IOException {
+    CachedFile file = handle.file();
+    RunningRead running = new RunningRead(offset, dst.remaining());
+    int start = dst.position();
+    boolean lacksWrite;
+    file.record(state -> state.onReadBegun(running));
+    try {
+      read.run();
+    } finally {
+      lacksWrite = file.withState(state -> state.onReadEnded(running));
+    }
+    if (lacksWrite) {
+      dst.position(start);
+      read.run();
     }
   }
 

@@ -1,7 +1,11 @@
 package io.curvefs.client.pagecache;
 
+import io.curvefs.proto.FileSpan;
+import io.curvefs.slice.FileSpans;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Deque;
+import java.util.List;
 
 /**
  * The reads into the page cache that may have overtaken a buffered write. Not thread-safe.
@@ -9,7 +13,8 @@ import java.util.Deque;
  * <p>The kernel copies written data into its cached page and then sends the write. If the page is
  * invalidated in between, as by another process's open, a read can fetch it again before the write
  * has been served. The kernel would then keep the old content, or zeros in place of appended data.
- * Requests are numbered in the order in which the kernel sends them, which reveals such a read.
+ * Requests are numbered in the order in which the kernel sends them, which reveals such a read. If
+ * it is still running, it is repeated, because its readers would get the page before any drop.
  */
 final class RecentPageReads {
   /**
@@ -19,6 +24,18 @@ final class RecentPageReads {
   private static final int READS_MAX = 256;
 
   private final Deque<PageRead> reads = new ArrayDeque<>(0);
+
+  private final List<RunningRead> running = new ArrayList<>(0);
+
+  /** A read that has not been answered yet. It has no equal. */
+  static final class RunningRead {
+    private final FileSpan span;
+    private boolean lacksWrite;
+
+    RunningRead(long offset, long bytes) {
+      span = FileSpans.of(offset, offset + bytes);
+    }
+  }
 
   private record PageRead(long request, long offset, long end) {
     PageRead merge(PageRead other) {
@@ -36,11 +53,23 @@ final class RecentPageReads {
     reads.addLast(new PageRead(request, offset, offset + bytes));
   }
 
+  void begin(RunningRead read) {
+    running.add(read);
+  }
+
+  /** Returns whether the read must be repeated. Its pages are locked, so once is enough. */
+  boolean end(RunningRead read) {
+    return running.remove(read) && read.lacksWrite;
+  }
+
   /**
    * Whether a read has overtaken this write, whose data is stored by now. The kernel sends a file's
    * buffered writes one at a time, so earlier reads are forgotten.
    */
   boolean haveOvertaken(long request, long offset, long bytes) {
+    for (RunningRead read : running) {
+      read.lacksWrite |= FileSpans.overlap(read.span, FileSpans.of(offset, offset + bytes));
+    }
     reads.removeIf(read -> read.request < request);
     return reads.stream().anyMatch(read -> read.offset < offset + bytes && offset < read.end);
   }

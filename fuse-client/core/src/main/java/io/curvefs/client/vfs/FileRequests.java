@@ -10,6 +10,7 @@ import static io.curvefs.client.vfs.OpenFlags.WRITE_ONLY;
 
 import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.file.AppendPart;
+import io.curvefs.client.file.IoAction;
 import io.curvefs.client.file.WriteKind;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -255,7 +256,8 @@ public final class FileRequests {
       }
     } else if (read.usesPageCache) {
       beforeRead(read, dst.remaining());
-      vfs.reads().readPages(read.handle, read.offset, dst);
+      IoAction readPages = () -> vfs.reads().readPages(read.handle, read.offset, dst);
+      cache.io().read(files.get(read.handle).cached, read.offset, dst, readPages);
     } else {
       beforeRead(read, dst.remaining());
       vfs.reads().read(read.handle, read.offset, dst);
