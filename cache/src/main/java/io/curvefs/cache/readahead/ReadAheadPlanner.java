@@ -137,6 +137,11 @@ public final class ReadAheadPlanner {
     }
   }
 
+  /** Undoes {@link #expectColumns}. */
+  public void expectNoColumns() {
+    columns = null;
+  }
+
   public boolean hasReads() {
     return reads > 0;
   }

@@ -42,6 +42,10 @@ public final class ReadPatternTracker {
     streams.expectColumns(previousRunBytes);
   }
 
+  public synchronized void expectNoColumns() {
+    streams.expectNoColumns();
+  }
+
   public synchronized boolean hasReads() {
     return streams.hasReads();
   }

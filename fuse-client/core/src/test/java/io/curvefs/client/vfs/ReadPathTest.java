@@ -388,23 +388,49 @@ class ReadPathTest {
       for (InodeId file : files.subList(0, 4)) {
         mount.vfs.handles().release(openAndRead(mount.vfs, file, length - 4096, length));
       }
-      long zip = openAndRead(mount.vfs, files.get(4), 0, 4); // as torch.load begins
-      mount.vfs.reads().read(zip, length - 4096, ByteBuffer.allocate(4096));
-      mount.vfs.handles().release(zip);
       for (InodeId file : files.subList(0, 4)) {
         mount.vfs.handles().release(openAndRead(mount.vfs, file, 4 * MIB, 8 * MIB));
       }
       long before = received(mount);
       assertThat(before)
           .as("for each column 2 MiB in ranges and its block, and once the next block")
-          .isLessThanOrEqualTo((4 * (2 + 4) + 4 + 1) * MIB);
+          .isLessThanOrEqualTo((4 * (2 + 4) + 4) * MIB);
 
+      long zip = openAndRead(mount.vfs, files.get(4), 0, 4); // as torch.load begins
+      mount.vfs.reads().read(zip, length - 4096, ByteBuffer.allocate(4096));
+      mount.vfs.handles().release(zip);
       long checkpoint = openAndRead(mount.vfs, files.get(4), 4 * MIB, 8 * MIB);
-      while (received(mount) - before < 8 * MIB) {
-        Thread.sleep(1); // until the block after the run has arrived
+      while (received(mount) - before < 12 * MIB) {
+        Thread.sleep(1); // until the first block, that of the run and the next one have arrived
       }
       mount.vfs.handles().release(checkpoint);
     }
+  }
+
+  @Test
+  void a_zip_archive_is_streamed_although_its_reader_has_begun_at_its_end() throws Exception {
+    int length = 16 * MIB;
+    List<InodeId> files = new ArrayList<>();
+    try (LocalMount writer = new LocalMount(cluster, fileSystem)) {
+      for (String record : List.of("PK\5\6", "PK\5\6", "data")) {
+        ByteBuffer data = content(0, length).put(length - 22, name(record).toByteArray());
+        files.add(write(writer.vfs, InodeId.ROOT, "f" + files.size(), data));
+      }
+    }
+    List<Long> requests = new ArrayList<>();
+    for (InodeId file : files) {
+      try (LocalMount mount = new LocalMount(cluster, fileSystem)) {
+        long peek = openAndRead(mount.vfs, file, length - 4096, length);
+        if (requests.isEmpty()) { // as zipfile.is_zipfile does
+          mount.vfs.handles().release(peek);
+        }
+        mount.vfs.handles().release(openAndRead(mount.vfs, file, 4 * MIB, 8 * MIB));
+        requests.add(gets(mount));
+      }
+    }
+    assertThat(requests.subList(0, 2))
+        .as("a column takes a second MiB in ranges")
+        .allSatisfy(archive -> assertThat(archive).isLessThan(requests.get(2) - 3));
   }
 
   @Test

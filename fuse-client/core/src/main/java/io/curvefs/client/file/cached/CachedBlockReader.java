@@ -148,6 +148,11 @@ public final class CachedBlockReader {
     }
   }
 
+  /** See {@link ColumnarFiles#onEndRead}. */
+  public void onEndRead(ReadPatternTracker stream, ByteBuffer data, int length) {
+    mount.columnar.onEndRead(inode, stream, data, length);
+  }
+
   /** Whether the block is neither on disk nor in memory. */
   public boolean isCold(SliceBlockId id) {
     return cache.isWorthStreaming(id, ReadPattern.SHORT_RUN) && !cache.isInMemory(id);

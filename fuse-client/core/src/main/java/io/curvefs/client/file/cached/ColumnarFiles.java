@@ -5,6 +5,7 @@ import com.github.benmanes.caffeine.cache.Caffeine;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.id.InodeId;
 import io.curvefs.slice.ChunkLayout;
+import java.nio.ByteBuffer;
 
 /**
  * Recognizes the files of a mount from which readers pick parts, such as Parquet, Arrow and ORC:
@@ -21,15 +22,21 @@ final class ColumnarFiles {
   /** Read-ahead can waste little in a shorter file. */
   private static final long FILE_BYTES_MIN = 2L * ChunkLayout.BLOCK_BYTES;
 
+  /** The last record of a zip archive without a comment, and its first bytes. */
+  private static final int ZIP_END_BYTES = 22;
+
+  private static final ByteBuffer ZIP_END_SIGNATURE = ByteBuffer.wrap(new byte[] {'P', 'K', 5, 6});
+
   private static final int FILES_MAX = 65_536;
 
+  /** Whether each file that was first read at its end is columnar. */
   private final Cache<InodeId, Boolean> known =
       Caffeine.newBuilder().maximumSize(FILES_MAX).executor(Runnable::run).build();
 
   private volatile long runBytes;
 
   void onOpen(InodeId inode, ReadPatternTracker stream) {
-    if (known.getIfPresent(inode) != null) {
+    if (Boolean.TRUE.equals(known.getIfPresent(inode))) {
       stream.expectColumns(runBytes);
     }
   }
@@ -38,8 +45,23 @@ final class ColumnarFiles {
     if (fileLength >= FILE_BYTES_MIN
         && fileLength - offset <= FOOTER_BYTES_MAX
         && !stream.hasReads()) {
-      known.put(inode, true);
-      stream.expectColumns(runBytes);
+      known.asMap().putIfAbsent(inode, true);
+      onOpen(inode, stream);
+    }
+  }
+
+  /**
+   * Exempts a zip archive, such as a PyTorch checkpoint. Its index is at the end too, but its
+   * readers usually want all members, and in another order than the file's.
+   *
+   * @param data has the last {@code length} bytes of the file before its position
+   */
+  void onEndRead(InodeId inode, ReadPatternTracker stream, ByteBuffer data, int length) {
+    if (length >= ZIP_END_BYTES
+        && data.slice(data.position() - ZIP_END_BYTES, ZIP_END_SIGNATURE.capacity())
+            .equals(ZIP_END_SIGNATURE)) {
+      known.asMap().replace(inode, false);
+      stream.expectNoColumns();
     }
   }
 

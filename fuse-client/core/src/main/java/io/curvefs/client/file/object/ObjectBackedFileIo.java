@@ -121,7 +121,11 @@ public final class ObjectBackedFileIo implements FileIo {
       return readWithPlacedAppends(stream, offset, dst);
     }
     chunks.requireVersion(attributes.dataVersion());
-    return reader.read(stream, offset, dst, attributes.length(), false);
+    int length = reader.read(stream, offset, dst, attributes.length(), false);
+    if (offset + length == attributes.length()) {
+      blocks.onEndRead(stream, dst, length);
+    }
+    return length;
   }
 
   @Override

@@ -87,6 +87,9 @@ final class CachedVolumeReader {
       return false;
     }
     dst.position(dst.position() + length);
+    if (offset + length == attributes.length()) {
+      blocks.onEndRead(shared, dst, length);
+    }
     return true;
   }
 
