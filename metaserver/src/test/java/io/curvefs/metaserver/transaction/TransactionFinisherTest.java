@@ -96,7 +96,11 @@ class TransactionFinisherTest {
       local
           .group()
           .propose(
-              leadership, WallClock.SYSTEM.now(), PrepareTransaction.newBuilder().setId(ID), null)
+              leadership,
+              WallClock.SYSTEM.now(),
+              PrepareTransaction.newBuilder().setId(ID),
+              null,
+              false)
           .get(60, TimeUnit.SECONDS);
       answers.add(TransactionStatus.ABORTED);
       finisher.resolve(local.group(), leadership);
