@@ -28,6 +28,7 @@ import io.curvefs.proto.Outcome;
 import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.runtime.time.Scheduler;
+import java.nio.ByteBuffer;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
@@ -163,7 +164,9 @@ public final class LeaderState {
             recalls);
     this.mappedFiles = new MappedFileRecalls(term, rows, leases, scheduler);
     this.notices = new ChangeNotices(term, periods.metadata(), opens, scheduler::nanoTime, recalls);
-    this.mergeGrace = new MergeGrace(opens, scheduler::nanoTime);
+    byte[] applied = rows.get(RowKeys.appliedIndex());
+    long inherited = applied == null ? 0 : ByteBuffer.wrap(applied).getLong();
+    this.mergeGrace = new MergeGrace(opens, inherited, scheduler::nanoTime);
     this.versions = new InodeVersionReader(rows, leases);
     this.recentReads = new RecentReads(term, leases, scheduler);
     this.readBatcher = new ReadBatcher(scheduler, versions, recentReads);

@@ -10,13 +10,16 @@ import java.util.function.LongSupplier;
 /**
  * Keeps the objects that a session overwrites for one to two periods while other sessions have the
  * file open, because they may need that data to merge their own writes. It is only a hint in the
- * leader's memory: a merge without the data fails. Thread-safe.
+ * leader's memory: a merge without the data fails. A new leader does not know the earlier
+ * overwrites, so for one period it keeps the earlier garbage of all open files. Thread-safe.
  */
 public final class MergeGrace {
   private static final Duration PERIOD = Duration.ofSeconds(30);
 
   private final SessionOpenInodeTracker opens;
   private final LongSupplier nanoTime;
+  private final long inheritedLogIndex;
+  private final long termStart;
 
   @GuardedBy("this")
   private long periodStart;
@@ -28,10 +31,12 @@ public final class MergeGrace {
   @GuardedBy("this")
   private Map<FileKey, Long> previous = new HashMap<>();
 
-  public MergeGrace(SessionOpenInodeTracker opens, LongSupplier nanoTime) {
+  public MergeGrace(SessionOpenInodeTracker opens, long inheritedLogIndex, LongSupplier nanoTime) {
     this.opens = opens;
+    this.inheritedLogIndex = inheritedLogIndex;
     this.nanoTime = nanoTime;
-    this.periodStart = nanoTime.getAsLong();
+    this.termStart = nanoTime.getAsLong();
+    this.periodStart = termStart;
   }
 
   /** Records a commit that is about to be proposed. */
@@ -42,7 +47,9 @@ public final class MergeGrace {
 
   /** Whether the garbage that a log entry has left of a file must stay. */
   public boolean keeps(FileKey file, long logIndex) {
-    return logIndex > keptAfter(file) && opens.isOpen(file);
+    return logIndex <= inheritedLogIndex
+        ? nanoTime.getAsLong() - termStart < PERIOD.toNanos() && opens.mayBeOpen(file)
+        : logIndex > keptAfter(file) && opens.isOpen(file);
   }
 
   /** Whether the garbage that a file leaves now must stay. */

@@ -7,6 +7,7 @@ import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
@@ -16,7 +17,7 @@ class MergeGraceTest {
 
   private final SessionOpenInodeTracker opens = new SessionOpenInodeTracker(List.of());
   private long now;
-  private final MergeGrace grace = new MergeGrace(opens, () -> now);
+  private final MergeGrace grace = new MergeGrace(opens, 5, () -> now);
 
   @BeforeEach
   void overwrite() {
@@ -33,6 +34,19 @@ class MergeGraceTest {
     now += Duration.ofSeconds(1).toNanos();
     assertThat(grace.keeps(FILE, 11)).isFalse();
     assertThat(grace.keeps(FILE, 21)).isTrue();
+  }
+
+  @Test
+  void a_new_leader_keeps_the_earlier_garbage_of_open_files_for_one_period() {
+    FileKey closed = new FileKey(1, new InodeId(8));
+    opens.markUnreported(SESSION);
+    assertThat(grace.keeps(closed, 5)).isTrue();
+    opens.report(SESSION, Map.of(FILE, 1L), 1);
+    now += Duration.ofSeconds(29).toNanos();
+    assertThat(grace.keeps(closed, 5)).isFalse();
+    assertThat(grace.keeps(FILE, 5)).isTrue();
+    now += Duration.ofSeconds(1).toNanos();
+    assertThat(grace.keeps(FILE, 5)).isFalse();
   }
 
   @Test
