@@ -140,6 +140,15 @@ final class ScriptedHosts {
     return kernel;
   }
 
+  /** Kills a host, and lets a new mount upload its journal. */
+  void crashAndRecover(Host host) throws Exception {
+    JournalDisk disk = dataMounts.get(host.mount).disk();
+    host.mount.process().kill();
+    SimulatedMount next = cluster.mount(cluster.simulation.newProcess("host" + ++hosts), true);
+    cluster.await(cluster.start(next.process(), () -> DataMount.withJournal(next, disk)));
+    cluster.until("the journal is empty", disk::isDrained);
+  }
+
   void forgetServedData(Host host) throws IOException {
     long version = host.mount.namespace().lastKnown(file).dataVersion();
     dataMounts.get(host.mount).forgetServedData(file, version);

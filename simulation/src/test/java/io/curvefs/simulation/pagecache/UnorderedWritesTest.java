@@ -199,6 +199,32 @@ class UnorderedWritesTest {
   }
 
   @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void a_crashed_hosts_unmerged_pages_are_kept_unless_they_would_undo_a_change(boolean isShared) {
+    run(
+        hosts -> {
+          Writer crashing = new Writer(hosts, Storage.WRITE_BACK);
+          Writer first = isShared ? new Writer(hosts, Storage.BUCKET) : crashing;
+          first.change(0, 4, isShared ? BYTES : PAGE, false);
+          if (!isShared) {
+            first.file.fsync();
+            hosts.settle();
+          }
+          hosts.cluster.bucket().stallPutsOf(crashing.process());
+          crashing.change(1, 4, BYTES, isShared);
+          if (isShared) {
+            first.file.fsync(); // makes the other kernel write its pages back
+          }
+          hosts.cluster.pause(Duration.ofMinutes(1));
+
+          hosts.crashAndRecover(crashing.host);
+
+          byte[] stored = hosts.add().open(hosts.file, Flags.O_RDONLY).pread(0, BYTES);
+          assertThat(Arrays.mismatch(stored, first.data)).isEqualTo(-1);
+        });
+  }
+
+  @ParameterizedTest
   @EnumSource(names = {"BUCKET", "WRITE_BACK"})
   void a_writer_whose_served_data_is_gone_gets_an_error_and_undoes_nothing(Storage storage) {
     run(

@@ -91,6 +91,16 @@ record CommitBases(Map<Integer, List<Part<WriteOrigin>>> chunks) {
     return new CommitBases(left);
   }
 
+  /** Returns the data version up to which all bases include the changes of other mounts. */
+  long includedVersion(ServedExtents served) {
+    return all().stream()
+        .mapToLong(part -> part.value().version())
+        .filter(version -> version > 0)
+        .map(served::unchangedSince)
+        .min()
+        .orElse(Long.MAX_VALUE);
+  }
+
   /** Returns the condition that no other mount has changed a base, if there is any. */
   Optional<ExpectedExtents> condition(ServedExtents served, List<Long> ownWriters) {
     return spans(served, ownWriters)

@@ -65,6 +65,9 @@ public final class PendingBlock {
   /** See {@link DirtyBlock#bases}. The journal does not store it. */
   private @Nullable RangeMap<WriteOrigin> bases;
 
+  /** See {@link CommitBases#includedVersion}. */
+  private volatile long includedVersion = Long.MAX_VALUE;
+
   private volatile boolean isFinal;
 
   /** How often its commit has had to wait for other mounts' marks in order to merge. */
@@ -310,6 +313,18 @@ public final class PendingBlock {
    */
   public void setBasis(WriteBasis known) {
     basis = known;
+  }
+
+  void setIncludedVersion(long version) {
+    includedVersion = version;
+  }
+
+  /**
+   * Returns the data version for its journal record. A later mount cannot merge the block, so each
+   * change that its bases lack must count as a later one.
+   */
+  public long versionForRecovery() {
+    return Math.min(basis.version(), includedVersion);
   }
 
   /**

@@ -331,6 +331,7 @@ public final class UncommittedFileWrites {
       block.setPredecessors(order.predecessors());
       conflicts.sealed(block, pending.isEmpty(), active.count());
       if (journaled != null && !isWriteThrough()) {
+        block.setIncludedVersion(CommitBases.of(List.of(block)).includedVersion(overlay.served()));
         journaled.offer(block, bypassesJournal);
       }
     }

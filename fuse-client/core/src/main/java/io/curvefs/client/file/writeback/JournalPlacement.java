@@ -70,7 +70,7 @@ final class JournalPlacement implements FileJournal {
             block.fileEnd(),
             block.mtime(),
             chunks.generation(),
-            block.basis().version(),
+            block.versionForRecovery(),
             block.placement(),
             block.restoredMillis());
     if (!isPlaced) {
