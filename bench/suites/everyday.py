@@ -157,7 +157,8 @@ class Tasks:
         env = os.environ | {"HOME": str(self.local), "CONDA_PKGS_DIRS": str(tree.with_name("packages"))}
         for row in "conda create", "conda create, cached":
             prefix = tree.with_name(row.replace(" ", "-"))
-            self.measure(row, "micromamba", "create", "--no-rc", "-qy", "--offline", "-p", prefix, sample.conda_package(), env=env)
+            flags = "--no-rc", "-qy", "--offline", "-p", prefix
+            self.measure(row, "micromamba", "create", *flags, sample.conda_package(), env=env)
             require((prefix / sample.names[-1]).exists(), f"micromamba has installed nothing on {self.here.name}")
 
 
