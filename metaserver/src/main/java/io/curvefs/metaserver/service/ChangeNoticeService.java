@@ -64,7 +64,7 @@ final class ChangeNoticeService {
     if (file != null
         && !request.getCommit().getAppend()
         && (request.getCommit().hasExpected() || request.getCommit().getStagedCount() > 0)
-        && leadership.opens().isOpenByOthers(file, sessionOf(request.getTarget()))) {
+        && leadership.opens().mayBeOpenByOthers(file, sessionOf(request.getTarget()))) {
       byte[] applied = Objects.requireNonNull(group.rows().get(RowKeys.appliedIndex()));
       leadership.mergeGrace().beforeOverwrite(file, ByteBuffer.wrap(applied).getLong());
     }

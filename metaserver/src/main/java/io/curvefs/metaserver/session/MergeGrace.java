@@ -47,9 +47,11 @@ public final class MergeGrace {
 
   /** Whether the garbage that a log entry has left of a file must stay. */
   public boolean keeps(FileKey file, long logIndex) {
-    return logIndex <= inheritedLogIndex
-        ? nanoTime.getAsLong() - termStart < PERIOD.toNanos() && opens.mayBeOpen(file)
-        : logIndex > keptAfter(file) && opens.isOpen(file);
+    boolean isRecent =
+        logIndex <= inheritedLogIndex
+            ? nanoTime.getAsLong() - termStart < PERIOD.toNanos()
+            : logIndex > keptAfter(file);
+    return isRecent && opens.mayBeOpen(file);
   }
 
   /** Whether the garbage that a file leaves now must stay. */

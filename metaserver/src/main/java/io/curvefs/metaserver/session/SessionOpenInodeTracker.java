@@ -191,6 +191,11 @@ public final class SessionOpenInodeTracker {
     return opens.getOrDefault(file, 0) > (isOpenBy(file, session) ? 1 : 0);
   }
 
+  /** Like {@link #isOpenByOthers}, but also true while another session has not reported. */
+  public synchronized boolean mayBeOpenByOthers(FileKey file, SessionId session) {
+    return unreported.size() > (isReported(session) ? 0 : 1) || isOpenByOthers(file, session);
+  }
+
   /** Returns the other sessions that hold the file open, each with the number of its last open. */
   public synchronized Map<SessionId, Long> opensByOthers(FileKey file, SessionId session) {
     Map<SessionId, Long> others = new HashMap<>();

@@ -50,6 +50,17 @@ class MergeGraceTest {
   }
 
   @Test
+  void a_file_counts_as_shared_until_the_other_sessions_have_reported() {
+    SessionId other = new SessionId(3);
+    opens.markUnreported(SESSION);
+    assertThat(opens.mayBeOpenByOthers(FILE, SESSION)).isFalse();
+    opens.markUnreported(other);
+    assertThat(opens.mayBeOpenByOthers(FILE, SESSION)).isTrue();
+    opens.report(other, Map.of(), 0);
+    assertThat(opens.mayBeOpenByOthers(FILE, SESSION)).isFalse();
+  }
+
+  @Test
   void garbage_of_a_closed_file_does_not_stay() {
     opens.close(FILE, SESSION, 1);
     assertThat(grace.keeps(FILE, 11)).isFalse();
