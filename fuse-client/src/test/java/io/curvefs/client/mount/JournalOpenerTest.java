@@ -100,7 +100,8 @@ class JournalOpenerTest {
             0,
             -1,
             BlockPlacement.AT_OFFSET,
-            -1);
+            -1,
+            0);
     assertThat(journal.append(block, List.of(ByteBuffer.allocate(1)), failure -> {})).isPresent();
   }
 

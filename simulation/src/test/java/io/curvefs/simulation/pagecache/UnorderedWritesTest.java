@@ -224,6 +224,27 @@ class UnorderedWritesTest {
         });
   }
 
+  @Test
+  void a_crashed_hosts_pages_are_kept_beside_an_earlier_change_of_another_range() {
+    run(
+        hosts -> {
+          Writer crashing = new Writer(hosts, Storage.WRITE_BACK);
+          Descriptor other = hosts.add().open(hosts.file, Flags.O_RDWR);
+          writeAndSync(other, BYTES - PAGE, filled(9, PAGE));
+          Arrays.fill(crashing.data, BYTES - PAGE, BYTES, (byte) 9);
+          hosts.settle();
+          crashing.file.pread(BYTES - PAGE, PAGE);
+          hosts.cluster.bucket().stallPutsOf(crashing.process());
+          crashing.change(1, 4, BYTES - PAGE, false);
+          hosts.cluster.pause(Duration.ofMinutes(1));
+
+          hosts.crashAndRecover(crashing.host);
+
+          byte[] stored = hosts.add().open(hosts.file, Flags.O_RDONLY).pread(0, BYTES);
+          assertThat(Arrays.mismatch(stored, crashing.data)).isEqualTo(-1);
+        });
+  }
+
   @ParameterizedTest
   @EnumSource(names = {"BUCKET", "WRITE_BACK"})
   void a_writer_whose_served_data_is_gone_gets_an_error_and_undoes_nothing(Storage storage) {

@@ -228,7 +228,8 @@ class WritebackConflictTest extends WritebackFixture {
               -1,
               -1,
               BlockPlacement.AT_OFFSET,
-              -1);
+              -1,
+              0);
       assertThat(journal.append(block, List.of(ByteBuffer.wrap(OLD, 0, length)), failure -> {}))
           .isPresent();
     }

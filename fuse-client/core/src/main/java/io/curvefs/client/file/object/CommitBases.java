@@ -91,14 +91,18 @@ record CommitBases(Map<Integer, List<Part<WriteOrigin>>> chunks) {
     return new CommitBases(left);
   }
 
-  /** Returns the data version up to which all bases include the changes of other mounts. */
+  /**
+   * Returns the data version up to which all bases include the changes of other mounts, or 0 if
+   * there is no base. That of an append has no version of its own.
+   */
   long includedVersion(ServedExtents served) {
     return all().stream()
         .mapToLong(part -> part.value().version())
+        .map(version -> version > 0 ? version : served.pagesVersion())
         .filter(version -> version > 0)
         .map(served::unchangedSince)
         .min()
-        .orElse(Long.MAX_VALUE);
+        .orElse(0);
   }
 
   /** Returns the condition that no other mount has changed a base, if there is any. */

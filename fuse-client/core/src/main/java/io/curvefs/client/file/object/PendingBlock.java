@@ -66,7 +66,7 @@ public final class PendingBlock {
   private @Nullable RangeMap<WriteOrigin> bases;
 
   /** See {@link CommitBases#includedVersion}. */
-  private volatile long includedVersion = Long.MAX_VALUE;
+  private volatile long includedVersion;
 
   private volatile boolean isFinal;
 
@@ -171,6 +171,7 @@ public final class PendingBlock {
   void replace(PendingBlock original) {
     sequence = original.sequence;
     basis = original.basis;
+    includedVersion = original.includedVersion;
     outlivesSession = original.outlivesSession;
     restoredMillis = original.restoredMillis;
     predecessors = original.predecessors;
@@ -315,16 +316,17 @@ public final class PendingBlock {
     basis = known;
   }
 
-  void setIncludedVersion(long version) {
+  public void setIncludedVersion(long version) {
     includedVersion = version;
   }
 
-  /**
-   * Returns the data version for its journal record. A later mount cannot merge the block, so each
-   * change that its bases lack must count as a later one.
-   */
-  public long versionForRecovery() {
-    return Math.min(basis.version(), includedVersion);
+  public long includedVersion() {
+    return includedVersion;
+  }
+
+  /** Whether it may repeat bytes that another mount had replaced, and can no longer be merged. */
+  public boolean mayLackChanges() {
+    return isFinal && includedVersion > 0 && includedVersion < basis.version();
   }
 
   /**

@@ -192,10 +192,22 @@ final class ConflictScan {
       }
     } else if (block.basis().version() < 0) {
       abandons |= (isLate || !block.isAppend()) && seemsChangedAfter(block, file, chunk);
+    } else if (block.mayLackChanges() && wouldUndoChange(block, file, chunk)) {
+      isContested = true;
+      abandons = true;
     } else if (overlaps) {
       isContested = true;
       abandons |= WriteOrder.inSession(origin, session).hasKnownVersion();
     }
+  }
+
+  /** Whether a change that the block's bases lack overlaps it. A mark's ranges are not known. */
+  private static boolean wouldUndoChange(PendingBlock block, Inode file, Chunk chunk) {
+    BlockOrigin served =
+        block.journalOrigin().toBuilder().setKnownVersion(block.includedVersion()).build();
+    return WriteOrder.isMarkedAfter(file, served)
+        || WriteOrder.overlap(
+            block.survivingExtents(), WriteOrder.changedAfter(file, block.chunk(), chunk, served));
   }
 
   /**

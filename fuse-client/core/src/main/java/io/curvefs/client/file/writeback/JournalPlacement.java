@@ -70,9 +70,10 @@ final class JournalPlacement implements FileJournal {
             block.fileEnd(),
             block.mtime(),
             chunks.generation(),
-            block.versionForRecovery(),
+            block.basis().version(),
             block.placement(),
-            block.restoredMillis());
+            block.restoredMillis(),
+            block.includedVersion());
     if (!isPlaced) {
       Journal chosen = uploads.journals().choose(record);
       if (chosen == null) {

@@ -483,6 +483,7 @@ final class JournaledBlockUploader
             block.mtime(),
             JournalPosition.of(block.writerId(), block.sequence()));
     pending.setBasis(new WriteBasis(0, block.knownVersion()));
+    pending.setIncludedVersion(block.includedVersion());
     pending.setPlacement(block.placement());
     pending.setRestoredMillis(block.restoredMillis());
     if (!block.needsMark()) {

@@ -55,7 +55,8 @@ class CommitReconcilerTest {
             -1,
             BlockPlacement.AT_OFFSET,
             false,
-            -1));
+            -1,
+            0));
   }
 
   private void mark(long writer, long sequence) {

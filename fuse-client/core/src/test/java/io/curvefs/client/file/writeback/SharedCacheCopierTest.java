@@ -164,7 +164,7 @@ class SharedCacheCopierTest {
     var unused =
         journal.append(
             new NewBlock(
-                file, id, 0, extents, DATA.length, now, 0, -1, BlockPlacement.AT_OFFSET, -1),
+                file, id, 0, extents, DATA.length, now, 0, -1, BlockPlacement.AT_OFFSET, -1, 0),
             List.of(ByteBuffer.wrap(DATA)),
             failure -> durable.complete(null));
     durable.join();

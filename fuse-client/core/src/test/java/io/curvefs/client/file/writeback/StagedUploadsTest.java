@@ -248,7 +248,8 @@ class StagedUploadsTest {
                     0,
                     -1,
                     BlockPlacement.AT_OFFSET,
-                    -1),
+                    -1,
+                    0),
                 List.of(ByteBuffer.wrap(bytes)),
                 failure -> safe.complete(null))
             .orElseThrow();
@@ -269,7 +270,8 @@ class StagedUploadsTest {
             -1,
             BlockPlacement.AT_OFFSET,
             false,
-            -1));
+            -1,
+            0));
   }
 
   private static void fail(HeldPuts.Put put) {
@@ -405,7 +407,7 @@ class StagedUploadsTest {
       CompletableFuture<IOException> failure = new CompletableFuture<>();
       var block =
           new NewBlock(
-              INODE, id, 0, List.of(), 0, CLOCK.now(), 0, -1, BlockPlacement.AT_OFFSET, -1);
+              INODE, id, 0, List.of(), 0, CLOCK.now(), 0, -1, BlockPlacement.AT_OFFSET, -1, 0);
       assertThat(
               journal.append(block, List.of(ByteBuffer.allocate(id.length())), failure::complete))
           .isPresent();

@@ -14,6 +14,7 @@ import java.util.List;
  * @param generation the file's {@code Inode.generation}; negative if unknown
  * @param knownVersion see {@code JournalBlock.known_version}; negative if absent
  * @param restoredMillis see {@code JournalBlock.restored_millis}; negative if absent
+ * @param includedVersion see {@code JournalBlock.included_version}
  */
 public record NewBlock(
     InodeId inode,
@@ -25,7 +26,8 @@ public record NewBlock(
     int generation,
     long knownVersion,
     BlockPlacement placement,
-    long restoredMillis) {
+    long restoredMillis,
+    long includedVersion) {
   JournalBlock.Builder toMessage() {
     JournalBlock.Builder message =
         JournalBlock.newBuilder()
@@ -36,7 +38,8 @@ public record NewBlock(
             .setIndex(id.index())
             .setFileEnd(fileEnd)
             .setMtime(mtime)
-            .setPlacement(placement);
+            .setPlacement(placement)
+            .setIncludedVersion(includedVersion);
     if (generation >= 0) {
       message.setGeneration(generation);
     }

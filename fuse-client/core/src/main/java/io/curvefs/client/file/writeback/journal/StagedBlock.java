@@ -26,6 +26,7 @@ import java.util.List;
  * @param knownVersion see {@code JournalBlock.known_version}; negative if absent
  * @param needsMark see {@code JournalBlock.needs_mark}
  * @param restoredMillis see {@code JournalBlock.restored_millis}; negative if absent
+ * @param includedVersion see {@code JournalBlock.included_version}
  */
 public record StagedBlock(
     long writerId,
@@ -42,7 +43,8 @@ public record StagedBlock(
     long knownVersion,
     BlockPlacement placement,
     boolean needsMark,
-    long restoredMillis) {
+    long restoredMillis,
+    long includedVersion) {
   public StagedBlock {
     extents = List.copyOf(extents);
   }
@@ -64,7 +66,8 @@ public record StagedBlock(
         message.hasKnownVersion() ? message.getKnownVersion() : -1,
         message.getPlacement(),
         message.getNeedsMark(),
-        message.hasRestoredMillis() ? message.getRestoredMillis() : -1);
+        message.hasRestoredMillis() ? message.getRestoredMillis() : -1,
+        message.getIncludedVersion());
   }
 
   StagedBlock with(JournalTimes times) {
@@ -83,7 +86,8 @@ public record StagedBlock(
         knownVersion,
         placement,
         needsMark && !times.getKeepsAppends(),
-        restoredMillis);
+        restoredMillis,
+        includedVersion);
   }
 
   /** Returns the same data under a different block id. */
@@ -103,6 +107,7 @@ public record StagedBlock(
         knownVersion,
         placement,
         needsMark,
-        restoredMillis);
+        restoredMillis,
+        includedVersion);
   }
 }

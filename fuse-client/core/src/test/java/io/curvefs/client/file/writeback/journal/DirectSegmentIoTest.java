@@ -80,7 +80,8 @@ class DirectSegmentIoTest extends JournalFixture {
                       -1,
                       -1,
                       BlockPlacement.AT_OFFSET,
-                      -1);
+                      -1,
+                      0);
               assertThat(journal.append(block, contents.get(i), failure::complete)).isPresent();
             }
           });
@@ -118,7 +119,7 @@ class DirectSegmentIoTest extends JournalFixture {
       CompletableFuture<IOException> failure = new CompletableFuture<>();
       var block =
           new NewBlock(
-              new InodeId(5), id, 0, List.of(), 0, at(1), -1, -1, BlockPlacement.AT_OFFSET, -1);
+              new InodeId(5), id, 0, List.of(), 0, at(1), -1, -1, BlockPlacement.AT_OFFSET, -1, 0);
       assertThat(journal.append(block, content, failure::complete)).isPresent();
       assertThat(failure.join()).isNull();
       PagedBytes.fill(pool, 4 * MIB, Duration.ZERO, into -> journal.read(id, 0, 4 * MIB, into));

@@ -95,7 +95,8 @@ abstract class JournalFixture {
                 -1,
                 -1,
                 BlockPlacement.AT_OFFSET,
-                -1),
+                -1,
+                0),
             List.of(ByteBuffer.wrap(bytes)),
             failure -> {
               if (failure == null) {

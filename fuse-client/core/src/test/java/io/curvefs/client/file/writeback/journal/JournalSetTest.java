@@ -49,7 +49,8 @@ class JournalSetTest extends JournalFixture {
             -1,
             -1,
             BlockPlacement.AT_OFFSET,
-            -1));
+            -1,
+            0));
   }
 
   @Test

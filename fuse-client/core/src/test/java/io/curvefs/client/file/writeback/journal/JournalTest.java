@@ -493,7 +493,8 @@ class JournalTest extends JournalFixture {
               77,
               -1,
               BlockPlacement.AT_OFFSET,
-              -1);
+              -1,
+              0);
       journal.append(block, List.of(ByteBuffer.wrap(new byte[3])), failure -> safe.complete(null));
       safe.join();
       put(journal, 6, new byte[3]).await();
