@@ -7,6 +7,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.InlineUploadQueues;
 import io.curvefs.metaserver.service.NamespaceService;
 import io.curvefs.metaserver.store.RowKeys;
@@ -298,6 +299,9 @@ class InlineBlockUploaderTest {
     local.restart();
     assertThat(backlog().blocks()).isEqualTo(2);
     advance(1);
+    collect();
+    assertThat(bucket.keys()).as("a mount may still need it for a merge").contains(key(1));
+    local.leadership().opens().report(new SessionId(3), Map.of(), 0);
     collect();
 
     assertThat(bucket.keys()).containsExactly(key(2));
