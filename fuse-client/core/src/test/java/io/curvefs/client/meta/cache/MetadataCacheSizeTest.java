@@ -21,6 +21,7 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Random;
 import java.util.stream.IntStream;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -122,7 +123,18 @@ class MetadataCacheSizeTest {
             .build());
   }
 
+  /**
+   * Returns the median of three measurements. The whole heap is measured, so one of them can
+   * include what a thread of an earlier test has released meanwhile.
+   */
   private long heapPerFile(int filesPerDirectory, boolean imported) {
+    return LongStream.generate(() -> measureHeapPerFile(filesPerDirectory, imported))
+        .limit(3)
+        .sorted()
+        .toArray()[1];
+  }
+
+  private long measureHeapPerFile(int filesPerDirectory, boolean imported) {
     int files = 100_000;
     CacheFixture fixture = leased(imported ? files * 6 / 5 : files);
     MetadataCache cache = fixture.cache;
