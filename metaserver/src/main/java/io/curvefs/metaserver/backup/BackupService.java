@@ -100,15 +100,16 @@ public final class BackupService implements AutoCloseable {
           standBy(key, request.getStandby());
           yield CompletableFuture.completedFuture(BackupReply.getDefaultInstance());
         }
-        case RESUME -> find(key).resume();
+        case RESUME -> find(key).resume(request.getAppliedIndex());
         case READ -> {
           GroupView view = find(key);
           BackupRead read = request.getRead();
-          yield submit(view, rows -> GroupView.page(rows, read));
+          yield submit(view, request.getAppliedIndex(), rows -> GroupView.page(rows, read));
         }
         case RESOLVE -> {
           GroupView view = find(key);
-          yield submit(view, rows -> view.resolve(rows, request.getResolve()));
+          yield submit(
+              view, request.getAppliedIndex(), rows -> view.resolve(rows, request.getResolve()));
         }
         case DONE -> {
           end(key, find(key));
@@ -135,7 +136,7 @@ public final class BackupService implements AutoCloseable {
       } else if (request.hasRelease()) {
         end(key, view);
       } else {
-        return submit(view, pinned -> read.apply(namespace));
+        return submit(view, 0, pinned -> read.apply(namespace));
       }
       return CompletableFuture.completedFuture(ReadReply.getDefaultInstance());
     } catch (ErrorCodeException e) {
@@ -143,12 +144,13 @@ public final class BackupService implements AutoCloseable {
     }
   }
 
-  private <T> CompletableFuture<T> submit(GroupView view, Read<RowSnapshot, T> read) {
+  private <T> CompletableFuture<T> submit(
+      GroupView view, long appliedIndex, Read<RowSnapshot, T> read) {
     return CompletableFuture.completedFuture(view)
         .thenApplyAsync(
             queued -> {
               try {
-                return queued.read(read);
+                return queued.read(appliedIndex, read);
               } catch (ErrorCodeException e) {
                 throw new CompletionException(e);
               }

@@ -79,7 +79,7 @@ final class FrozenGroup {
   }
 
   BackupRequest.Builder request() {
-    return BackupRequest.newBuilder().setGroup(id).setNumber(number);
+    return BackupRequest.newBuilder().setGroup(id).setNumber(number).setAppliedIndex(appliedIndex);
   }
 
   /**

@@ -75,6 +75,10 @@ final class GroupView {
   @GuardedBy("this")
   private @Nullable RowSnapshot rows;
 
+  /** The index of the last log entry in the rows; 0 until they are frozen. */
+  @GuardedBy("this")
+  private long frozenIndex;
+
   /** What mounts may read. Its overlay is never changed after it is assigned. */
   private volatile @Nullable NamespaceRows resolved;
 
@@ -120,7 +124,7 @@ final class GroupView {
     reached.whenComplete(
         (rows, failure) -> {
           if (failure == null) {
-            view.adopt(rows);
+            view.adopt(rows, standby.getAppliedIndex());
             view.frozen.complete(BackupReply.getDefaultInstance());
           } else {
             view.close();
@@ -129,7 +133,8 @@ final class GroupView {
     return view;
   }
 
-  private synchronized void adopt(RowSnapshot frozenRows) {
+  private synchronized void adopt(RowSnapshot frozenRows, long index) {
+    frozenIndex = index;
     rows = frozenRows;
     freeIfUnused();
   }
@@ -151,9 +156,10 @@ final class GroupView {
       throw new NotLeaderException(null);
     }
     rows = purpose == BackupHold.Purpose.SNAPSHOT ? raft.freezeRowsForLookups() : raft.freezeRows();
+    frozenIndex = rows.appliedIndex();
     return BackupReply.newBuilder()
         .setTerm(term)
-        .setAppliedIndex(rows.appliedIndex())
+        .setAppliedIndex(frozenIndex)
         .setEstimatedRows(raft.storeStats().rows())
         .build();
   }
@@ -161,13 +167,18 @@ final class GroupView {
   /**
    * Resumes the group. Fails if another server may have become leader, and changed rows, before all
    * groups were paused.
+   *
+   * @param appliedIndex see {@link #isAt}
    */
-  CompletableFuture<BackupReply> resume() {
+  CompletableFuture<BackupReply> resume(long appliedIndex) {
     return raft.readBarrier()
         .handle(
             (passed, failure) -> {
               synchronized (this) {
-                if (failure != null || isClosed || raft.leaderTerm() != term) {
+                if (failure != null
+                    || isClosed
+                    || raft.leaderTerm() != term
+                    || !isAt(appliedIndex)) {
                   throw new CompletionException(lost(raft.id()));
                 }
                 unpause();
@@ -175,6 +186,17 @@ final class GroupView {
                 return BackupReply.getDefaultInstance();
               }
             });
+  }
+
+  /**
+   * Whether these are the rows that the client means. A late copy of its HOLD creates another view
+   * under the same number, with later rows, if the first view has ended.
+   *
+   * @param appliedIndex that of the response to HOLD; 0 if the request has none
+   */
+  @GuardedBy("this")
+  private boolean isAt(long appliedIndex) {
+    return appliedIndex == 0 || appliedIndex == frozenIndex;
   }
 
   @GuardedBy("this")
@@ -196,7 +218,7 @@ final class GroupView {
   }
 
   /** Runs a read, during which the rows stay allocated. */
-  <T> T read(BackupService.Read<RowSnapshot, T> read) throws ErrorCodeException {
+  <T> T read(long appliedIndex, BackupService.Read<RowSnapshot, T> read) throws ErrorCodeException {
     RowSnapshot pinned;
     synchronized (this) {
       if (isClosed) {
@@ -206,6 +228,9 @@ final class GroupView {
       if (rows == null) {
         throw new ErrorCodeException(
             ErrorCode.BUSY, "this replica of group " + raft.id() + " is still catching up");
+      }
+      if (!isAt(appliedIndex)) {
+        throw lost(raft.id());
       }
       pinned = rows;
       readers++;

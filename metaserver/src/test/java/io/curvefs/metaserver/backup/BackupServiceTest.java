@@ -29,6 +29,7 @@ import io.curvefs.proto.TransactionId;
 import io.curvefs.proto.ViewRead;
 import java.nio.file.Path;
 import java.util.Arrays;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
@@ -228,6 +229,34 @@ class BackupServiceTest {
     assertThatThrownBy(() -> listRoot(2)).hasMessageContaining("try again");
     group.restart();
     assertThatThrownBy(() -> listRoot(1)).hasMessageContaining("restarted or moved");
+  }
+
+  @Test
+  void a_late_copy_of_a_hold_does_not_stand_in_for_the_view_that_has_expired() throws Exception {
+    admit(1).get(SECONDS_MAX, TimeUnit.SECONDS);
+    BackupRequest.Builder hold = request(7).setHold(BackupHold.getDefaultInstance());
+    long first = ask(hold).getAppliedIndex();
+    CompletableFuture<Outcome> waiting = admit(2);
+    clock.addAndGet(BackupService.HELD_MAX.toNanos() + 1);
+    waiting.get(SECONDS_MAX, TimeUnit.SECONDS);
+    long second = askUntilNew(hold, first);
+
+    BackupRequest.Builder resume = request(7).setResume(BackupResume.getDefaultInstance());
+    BackupRequest.Builder read = request(7).setRead(BackupRead.getDefaultInstance());
+    for (BackupRequest.Builder request : List.of(resume, read)) {
+      assertThatThrownBy(() -> ask(request.setAppliedIndex(first)))
+          .hasMessageContaining("timed out waiting");
+      ask(request.setAppliedIndex(second));
+    }
+  }
+
+  /** The expired view resumes the group just before it is removed. */
+  private long askUntilNew(BackupRequest.Builder hold, long first) throws Exception {
+    long index;
+    do {
+      index = ask(hold).getAppliedIndex();
+    } while (index == first);
+    return index;
   }
 
   @Test
