@@ -73,6 +73,29 @@ public final class PendingWrites {
     return length;
   }
 
+  /**
+   * Gives each mark of appends the length that the file will have with the marked appends of all
+   * writers, which does not depend on their order. Such a mark also extends the file past any other
+   * mark, or a reader at the end would not wait for it.
+   */
+  public static void measureAppends(Inode.Builder file) {
+    long withAppends = file.getLength();
+    long pastOthers = 0;
+    for (PendingWrite mark : file.getPendingList()) {
+      withAppends += mark.getAppendedBytes();
+      pastOthers = isMeasured(mark) ? pastOthers : Math.max(pastOthers, mark.getLength() + 1);
+    }
+    for (int i = 0; i < file.getPendingCount(); i++) {
+      if (isMeasured(file.getPending(i))) {
+        file.getPendingBuilder(i).setLength(Math.max(withAppends, pastOthers));
+      }
+    }
+  }
+
+  private static boolean isMeasured(PendingWrite mark) {
+    return mark.getAppended() && mark.getAppendedBytes() > 0;
+  }
+
   /** Returns the blocks that a reader who has seen this inode must wait for. */
   public static List<JournalMark> marks(InodeOrBuilder inode) {
     return inode.getPendingList().stream()
@@ -165,7 +188,7 @@ public final class PendingWrites {
   public static Inode withRestoredMarks(Inode inode) {
     Inode.Builder restored = inode.toBuilder();
     for (PendingWrite.Builder write : restored.getPendingBuilderList()) {
-      write.setRestoredWriter(committer(write)).clearWriter();
+      write.setRestoredWriter(committer(write)).clearWriter().clearAppendedBytes();
     }
     return restored.build();
   }

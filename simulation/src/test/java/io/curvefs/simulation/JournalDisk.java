@@ -48,7 +48,7 @@ public final class JournalDisk {
         simulation.chance(0.2) ? 256 << 10 : 2 << 20);
   }
 
-  JournalDisk(Simulation simulation, String name, int driveCount, long journalBytesMax) {
+  public JournalDisk(Simulation simulation, String name, int driveCount, long journalBytesMax) {
     this.simulation = simulation;
     this.name = name;
     this.journalBytesMax = journalBytesMax;

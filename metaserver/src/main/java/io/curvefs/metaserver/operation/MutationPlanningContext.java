@@ -104,6 +104,11 @@ public interface MutationPlanningContext {
     return false;
   }
 
+  /** Whether the cluster's format version has the size of a pending mark's appends. */
+  default boolean countsMarkedAppends() {
+    return false;
+  }
+
   /** Whether the format version allows quotas of users and groups. */
   default boolean hasOwnerQuotas() {
     return false;

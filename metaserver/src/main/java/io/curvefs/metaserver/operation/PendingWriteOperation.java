@@ -46,7 +46,7 @@ final class PendingWriteOperation {
         PendingWrite.newBuilder()
             .setWriter(given.getWriter())
             .setSequence(given.getSequence())
-            .setLength(lengthWith(given, inode))
+            .setLength(given.getLength())
             .setAppended(given.getAppended())
             .setEndsLine(given.getEndsLine())
             .setSession(session)
@@ -57,19 +57,13 @@ final class PendingWriteOperation {
                     .setTime(context.serverMillis())
                     .setPriorVersion(inode.getDataVersion()));
     planned.setWrite(write).clearWritten().clearWrittenExactly().clearServed();
+    if (!context.countsMarkedAppends()) {
+      planned.clearAppends();
+    }
     Effect.Builder effect = Effect.newBuilder().setMarkPending(planned);
-    return mark.hasServed() || given.getAppended()
+    return mark.hasServed()
         ? CommitObjectDataOperation.unlessChanged(inode, effect)
         : MutationPlan.of(id, effect);
-  }
-
-  /**
-   * An appender may have missed other mounts' appends. Its mark must extend the file all the same,
-   * or readers at the end would not wait for it. Only one more byte is certain to follow.
-   */
-  private static long lengthWith(PendingWrite write, Inode file) {
-    return Math.max(
-        write.getLength(), write.getAppended() ? PendingWrites.visibleLength(file) + 1 : 0);
   }
 
   static MutationPlan plan(DiscardPending discard, MutationPlanningContext context)

@@ -74,7 +74,7 @@ final class MutationQueue {
               ? List.of(new Name(fs, request.getCommit().getInode(), ByteString.EMPTY))
               : List.of();
       case MARK_PENDING ->
-          request.getMarkPending().hasServed() || request.getMarkPending().getWrite().getAppended()
+          request.getMarkPending().hasServed()
               ? List.of(new Name(fs, request.getMarkPending().getInode(), ByteString.EMPTY))
               : List.of();
       default -> List.of(); // any mutation is correct without queueing

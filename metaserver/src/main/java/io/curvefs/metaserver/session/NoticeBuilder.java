@@ -6,9 +6,9 @@ import io.curvefs.proto.CommitBlocks;
 import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.MutateRequestOrBuilder;
-import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.PunchHole;
 import io.curvefs.slice.FileSpans;
+import io.curvefs.slice.PendingWrites;
 import io.curvefs.space.VolumeLayout;
 import java.util.ArrayList;
 import java.util.List;
@@ -35,8 +35,8 @@ public final class NoticeBuilder {
           .addOverwritten(FileSpans.of(after.getLength(), Long.MAX_VALUE))
           .build();
     }
-    long oldEnd = isPrevious ? lengthWithPending(before) : Long.MAX_VALUE;
-    long newEnd = lengthWithPending(after);
+    long oldEnd = isPrevious ? PendingWrites.visibleLength(before) : Long.MAX_VALUE;
+    long newEnd = PendingWrites.visibleLength(after);
     FileSpans overwritten = new FileSpans();
     List<FileSpan> written = writtenInPlace(request);
     for (FileSpan span : written) {
@@ -87,7 +87,7 @@ public final class NoticeBuilder {
       return List.of(FileSpans.of(after.getLength(), Long.MAX_VALUE));
     }
     if (request.getCommit().getAppend() || request.getMarkPending().getWrite().getAppended()) {
-      long end = lengthWithPending(after);
+      long end = PendingWrites.visibleLength(after);
       // A truncation in between has a record of its own, which covers the rest.
       return List.of(FileSpans.of(Math.min(before.getLength(), end), end));
     }
@@ -95,12 +95,6 @@ public final class NoticeBuilder {
     return request.hasCommitBlocks() && blocks.getWrittenCount() == 0 && !blocks.getMoved()
         ? List.of(FileSpans.of(0, blocks.getLength())) // a mount of 0.9 does not name its ranges
         : writtenInPlace(request);
-  }
-
-  private static long lengthWithPending(Inode file) {
-    return file.getPendingList().stream()
-        .mapToLong(PendingWrite::getLength)
-        .reduce(file.getLength(), Math::max);
   }
 
   /** Omits appends, because the leader places them after all data that a reader has seen. */

@@ -13,6 +13,7 @@ import io.curvefs.proto.Partition;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.TrashUsage;
 import io.curvefs.proto.TrashedBytes;
+import io.curvefs.slice.PendingWrites;
 import io.curvefs.slice.TrashUsageSums;
 import java.util.HashMap;
 import java.util.List;
@@ -117,6 +118,9 @@ public final class InodeRowUpdater {
 
   void writeChanged(Inode.Builder inode, Timestamp ctime) throws StalePlanException {
     inode.setCtime(ctime).setVersion(InodeVersionCalculator.next(inode.getVersion(), versionEpoch));
+    if (inode.getPendingCount() > 0) {
+      PendingWrites.measureAppends(inode);
+    }
     if (inode.hasExtras()) {
       countExtras(inode.getId(), inode);
     }

@@ -1,6 +1,7 @@
 package io.curvefs.metaserver.state;
 
 import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.AppendedBlock;
 import io.curvefs.proto.DiscardPending;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.MarkPending;
@@ -10,6 +11,7 @@ import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.StagedBlocks;
 import io.curvefs.slice.PendingWrites;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.function.Predicate;
 
@@ -50,6 +52,14 @@ record PendingWriteEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater 
                       .setVersion(inode.getDataVersion()))
               .build();
     }
+    long counted =
+        Math.max(before.getSequence(), PendingWrites.watermark(inode, write.getWriter()));
+    long added =
+        mark.getAppendsList().stream()
+            .filter(block -> block.getSequence() > counted)
+            .mapToLong(AppendedBlock::getBytes)
+            .sum();
+    write = write.toBuilder().setAppendedBytes(before.getAppendedBytes() + added).build();
     if (at < 0) {
       marks.add(write.toBuilder().setAge(now).build());
     } else {
@@ -148,13 +158,12 @@ record PendingWriteEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater 
     if (inode.getPendingCount() > 0) {
       List<PendingWrite> left = new ArrayList<>();
       for (PendingWrite write : inode.getPendingList()) {
-        long done =
+        StagedBlocks done =
             staged.stream()
                 .filter(blocks -> blocks.getWriter() == PendingWrites.committer(write))
-                .mapToLong(StagedBlocks::getLast)
-                .max()
-                .orElse(0);
-        if (done < write.getSequence()) {
+                .max(Comparator.comparingLong(StagedBlocks::getLast))
+                .orElse(StagedBlocks.getDefaultInstance());
+        if (done.getLast() < write.getSequence()) {
           left.add(aged(write, done));
         }
       }
@@ -163,11 +172,13 @@ record PendingWriteEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater 
     JournalCommitWatermarks.raise(inode, staged);
   }
 
-  private static PendingWrite aged(PendingWrite write, long done) {
+  private static PendingWrite aged(PendingWrite write, StagedBlocks settled) {
+    long done = settled.getLast();
     if (done == 0) {
       return write;
     }
     PendingWrite.Builder left = write.toBuilder().clearSteps();
+    left.setAppendedBytes(Math.max(0, write.getAppendedBytes() - settled.getAppendedBytes()));
     write.getStepsList().stream().filter(step -> step.getSequence() > done).forEach(left::addSteps);
     if (write.getNextAfter() != 0 && done >= write.getNextAfter()) {
       left.setAge(write.getNextAge()).clearNextAfter().clearNextAge();

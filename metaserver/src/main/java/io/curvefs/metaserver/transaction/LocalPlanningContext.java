@@ -85,6 +85,11 @@ public class LocalPlanningContext implements MutationPlanningContext {
   }
 
   @Override
+  public final boolean countsMarkedAppends() {
+    return group.formatVersion() > FormatVersion.PREVIOUS;
+  }
+
+  @Override
   public final boolean recordsBirth() {
     return group.formatVersion() > FormatVersion.PREVIOUS;
   }

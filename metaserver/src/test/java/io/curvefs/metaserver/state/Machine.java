@@ -68,6 +68,8 @@ final class Machine {
   boolean ordersWrites;
   boolean recordsBirth = true;
 
+  boolean countsMarkedAppends = true;
+
   /** The session that requests come from. */
   int session = SESSION;
 
@@ -206,6 +208,11 @@ final class Machine {
     @Override
     public boolean mayHavePendingWrites() {
       return true;
+    }
+
+    @Override
+    public boolean countsMarkedAppends() {
+      return countsMarkedAppends;
     }
 
     @Override

@@ -16,6 +16,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Outcome;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.StagedBlocks;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.PendingWrites;
@@ -99,6 +100,58 @@ class PendingWriteEffectsTest {
         .setName(ByteString.copyFromUtf8("copy"))
         .setInode(source);
     return request;
+  }
+
+  private void markAppends(long writer, long first, long last) throws Exception {
+    MutateRequest.Builder request = mark(writer, last);
+    request.getMarkPendingBuilder().getWriteBuilder().setAppended(true);
+    for (long sequence = first; sequence <= last; sequence++) {
+      request.getMarkPendingBuilder().addAppendsBuilder().setSequence(sequence).setBytes(100);
+    }
+    machine.execute(request);
+  }
+
+  private void commitAppends(long first, long last) throws Exception {
+    long bytes = 100 * (last - first + 1);
+    MutateRequest.Builder request = commit(first, last);
+    request.getCommitBuilder().setLength(inode().getLength() + bytes);
+    request.getCommitBuilder().getStagedBuilder(0).setAppendedBytes(bytes);
+    machine.execute(request);
+  }
+
+  private void assertMarksHaveLength(long length) {
+    assertThat(inode().getPendingList()).extracting(PendingWrite::getLength).containsOnly(length);
+  }
+
+  @Test
+  void each_marked_append_counts_once_for_the_length() throws Exception {
+    markAppends(WRITER, 1, 2);
+    markAppends(WRITER + 1, 1, 1);
+    assertMarksHaveLength(300);
+
+    commitAppends(1, 1);
+    assertMarksHaveLength(300);
+    markAppends(WRITER, 2, 3); // the writer has missed the response to its first mark
+    assertMarksHaveLength(400);
+
+    commitAppends(2, 4); // overtakes the next mark
+    assertMarksHaveLength(500);
+    markAppends(WRITER, 4, 5);
+    assertMarksHaveLength(600);
+
+    MutateRequest.Builder discard = MutateRequest.newBuilder();
+    discard.getDiscardPendingBuilder().setInode(file).addWriters(WRITER + 1);
+    machine.execute(discard);
+    assertMarksHaveLength(500);
+  }
+
+  @Test
+  void a_held_format_version_keeps_the_marks_of_the_previous_release() throws Exception {
+    machine.countsMarkedAppends = false;
+    markAppends(WRITER, 1, 2);
+
+    assertThat(inode().getPending(0).getAppendedBytes()).isZero();
+    assertMarksHaveLength(200);
   }
 
   private void assertFails(MutateRequest.Builder request, ErrorCode code) {

@@ -66,6 +66,11 @@ final class Descriptor implements AutoCloseable {
     return inode.read(handle, offset, count);
   }
 
+  /** Returns the length that the mount reports. */
+  long fstat() throws IOException {
+    return kernel.requests().getattr(inode.id);
+  }
+
   /** Reads until a read returns nothing. */
   byte[] readToEnd(long offset) throws IOException {
     ByteArrayOutputStream content = new ByteArrayOutputStream();

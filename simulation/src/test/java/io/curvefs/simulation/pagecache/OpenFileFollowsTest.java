@@ -18,7 +18,10 @@ import io.curvefs.simulation.pagecache.ScriptedHosts.Storage;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -176,6 +179,46 @@ class OpenFileFollowsTest {
               assertThat(mapping.load(0, 2 * PAGE)).isEqualTo(filled(round, 2 * PAGE));
             }
           }
+        });
+  }
+
+  @ParameterizedTest
+  @ValueSource(longs = {1, 2, 3, 4, 5, 6})
+  void the_length_has_the_synced_appends_of_all_hosts_whatever_is_uploaded(long seed) {
+    Random random = new Random(seed);
+    ScriptedHosts.run(
+        hosts -> {
+          List<Host> writers =
+              List.of(hosts.add(Storage.WRITE_BACK), hosts.add(Storage.WRITE_BACK), hosts.add());
+          List<Descriptor> logs = new ArrayList<>();
+          for (Host writer : writers) {
+            Descriptor log = writer.open(hosts.file, Flags.O_RDWR_APPEND);
+            writeAndSync(log, 0, filled(1, 20 * PAGE)); // the journal's claim needs the bucket
+            logs.add(log);
+          }
+          Descriptor follower = hosts.add().open(hosts.file, Flags.O_RDONLY);
+          hosts.settle();
+          Map<Host, CompletableFuture<Void>> stalls = new HashMap<>();
+          long length = follower.fstat();
+          for (int step = 0; step < 40; step++) {
+            Host slow = writers.get(random.nextInt(2));
+            CompletableFuture<Void> stall = stalls.remove(slow);
+            if (stall == null) {
+              stalls.put(slow, hosts.cluster.bucket().stallPutsOf(slow.mount().process()));
+            } else {
+              stall.complete(null); // its commits race with the next mark
+            }
+            int bytes = 20 * PAGE + random.nextInt(PAGE); // too many for the commit itself
+            writeAndSync(logs.get(random.nextInt(logs.size())), 0, filled(1, bytes));
+            length += bytes;
+
+            assertThat(follower.fstat()).as("after step %d", step).isEqualTo(length);
+            for (Descriptor log : logs) {
+              assertThat(log.fstat()).as("of a writer after step %d", step).isEqualTo(length);
+            }
+          }
+          stalls.values().forEach(stall -> stall.complete(null));
+          assertThat(follower.readToEnd(0)).hasSize((int) length);
         });
   }
 

@@ -134,7 +134,10 @@ final class ScriptedHosts {
     data.set(
         own == Storage.WRITE_BACK
             ? DataMount.withJournal(
-                mount, kernel, null, new JournalDisk(cluster.simulation, "disk" + hosts))
+                mount,
+                kernel,
+                null,
+                new JournalDisk(cluster.simulation, "disk" + hosts, 1, 8 << 20))
             : new DataMount(mount, kernel));
     dataMounts.put(mount, data.get());
     return kernel;

@@ -36,11 +36,12 @@ public record JournalPosition(long writer, long sequence, long watermark) {
     for (PendingBlock block : blocks) {
       JournalPosition at = block.position();
       if (at.writer != 0 && at.watermark != 0) {
-        byWriter
-            .computeIfAbsent(
+        StagedBlocks.Builder range =
+            byWriter.computeIfAbsent(
                 at.writer,
-                writer -> StagedBlocks.newBuilder().setWriter(writer).setFirst(at.sequence))
-            .setLast(at.watermark);
+                writer -> StagedBlocks.newBuilder().setWriter(writer).setFirst(at.sequence));
+        long appended = block.isAppend() ? block.id().length() : 0;
+        range.setLast(at.watermark).setAppendedBytes(range.getAppendedBytes() + appended);
       }
     }
     return byWriter.values().stream().map(StagedBlocks.Builder::build).toList();

@@ -25,6 +25,9 @@ import org.jspecify.annotations.Nullable;
  * lock, and none does I/O.
  */
 public final class JournaledWrites {
+  /** Keeps a mark well below a metaserver's request size limit. */
+  private static final int MARKED_APPENDS_MAX = 500_000;
+
   private final UncommittedFileWrites file;
   private final ObjectIoContext store;
   private final FileExtentCache chunks;
@@ -244,6 +247,16 @@ public final class JournaledWrites {
         if (!marks.cover(block) && !mark.getWrite().getAppended()) {
           block.extents().forEach(extent -> written.add(FileSpans.of(block.chunk(), extent)));
         }
+        JournalPosition at = block.position();
+        if (block.isAppend()
+            && !marks.cover(block)
+            && at.writer() == last.position().writer()
+            && block.sequence() <= last.sequence()) {
+          mark.addAppendsBuilder().setSequence(at.sequence()).setBytes(block.id().length());
+        }
+      }
+      if (mark.getAppendsCount() > MARKED_APPENDS_MAX) {
+        return false;
       }
       mark.addAllWritten(written.toList());
       mark.setWrittenExactly(mark.getWrittenCount() > 0 && !written.isWidened());
