@@ -52,14 +52,7 @@ record PendingWriteEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater 
                       .setVersion(inode.getDataVersion()))
               .build();
     }
-    long counted =
-        Math.max(before.getSequence(), PendingWrites.watermark(inode, write.getWriter()));
-    long added =
-        mark.getAppendsList().stream()
-            .filter(block -> block.getSequence() > counted)
-            .mapToLong(AppendedBlock::getBytes)
-            .sum();
-    write = write.toBuilder().setAppendedBytes(before.getAppendedBytes() + added).build();
+    write = withAppends(write, before, mark.getAppendsList(), inode);
     if (at < 0) {
       marks.add(write.toBuilder().setAge(now).build());
     } else {
@@ -73,6 +66,24 @@ record PendingWriteEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater 
         mark.hasChanged()
             ? InodeRowUpdater.later(inode.getCtime(), mark.getChanged())
             : inodes.time());
+  }
+
+  /** Adds the appends that neither the writer's earlier mark nor a commit has covered. */
+  private static PendingWrite withAppends(
+      PendingWrite write, PendingWrite before, List<AppendedBlock> appends, Inode.Builder inode) {
+    long covered =
+        Math.max(before.getSequence(), PendingWrites.watermark(inode, write.getWriter()));
+    long added =
+        appends.stream()
+            .filter(block -> block.getSequence() > covered)
+            .mapToLong(AppendedBlock::getBytes)
+            .sum();
+    // A mark from before format version 13 has no count to add to.
+    return added > 0 && before.getAppended() && before.getAppendedBytes() == 0
+        ? write.toBuilder()
+            .setLength(Math.max(write.getLength(), PendingWrites.visibleLength(inode) + added))
+            .build()
+        : write.toBuilder().setAppendedBytes(before.getAppendedBytes() + added).build();
   }
 
   /** Returns the steps that another change has followed. The next step absorbs any other. */

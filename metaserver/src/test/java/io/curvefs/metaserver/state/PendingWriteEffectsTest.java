@@ -154,6 +154,19 @@ class PendingWriteEffectsTest {
     assertMarksHaveLength(200);
   }
 
+  @Test
+  void marks_from_before_the_format_version_rose_keep_their_appends() throws Exception {
+    machine.countsMarkedAppends = false;
+    markAppends(WRITER + 1, 1, 1);
+    markAppends(WRITER, 1, 3);
+    machine.countsMarkedAppends = true;
+
+    markAppends(WRITER + 1, 2, 2);
+    assertThat(PendingWrites.visibleLength(inode())).isEqualTo(400);
+    markAppends(WRITER, 4, 4);
+    assertThat(PendingWrites.visibleLength(inode())).isEqualTo(500);
+  }
+
   private void assertFails(MutateRequest.Builder request, ErrorCode code) {
     assertThatThrownBy(() -> machine.execute(request))
         .isInstanceOfSatisfying(
