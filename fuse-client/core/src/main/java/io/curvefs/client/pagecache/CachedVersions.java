@@ -50,6 +50,16 @@ public record CachedVersions(long length, long pages, long bytesMax) {
     return lastLength() <= version ? new CachedVersions(length, pages, bytes) : this;
   }
 
+  /** The kernel still has a length, which counts as older than any version. */
+  CachedVersions afterLostWrites() {
+    return new CachedVersions(unconfirmed(0), NONE, bytesMax);
+  }
+
+  /** Whether the kernel was given no length {@linkplain #afterLostWrites since}. */
+  boolean hasLostWrites() {
+    return length == unconfirmed(0);
+  }
+
   CachedVersions afterLocalChange(long previous, long version) {
     return new CachedVersions(
         advanced(length, previous, version), advanced(pages, previous, version), bytesMax);

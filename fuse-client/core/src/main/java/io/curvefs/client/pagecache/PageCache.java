@@ -114,7 +114,7 @@ public final class PageCache implements FileDataListener {
 
   @Override
   public void localWritesLost(InodeId inode) {
-    versions.remove(inode);
+    versions.onWritesLost(inode);
     invalidateAttributes(inode);
     ifOpen(inode, file -> executor.run(file, KernelFileState::onWritesMoved));
   }

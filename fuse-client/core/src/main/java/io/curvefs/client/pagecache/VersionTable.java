@@ -124,7 +124,9 @@ public final class VersionTable {
   }
 
   private static @Nullable CachedVersions withPages(@Nullable CachedVersions known, long version) {
-    return known != null && known.pages() == NONE ? known.withPages(version) : null;
+    return known != null && known.pages() == NONE && !known.hasLostWrites()
+        ? known.withPages(version)
+        : null;
   }
 
   void changedLocally(InodeId inode, long previous, long dataVersion) {
@@ -150,8 +152,16 @@ public final class VersionTable {
         known -> known == null ? null : known.afterTruncateReply(now.dataVersion(), now.length()));
   }
 
-  void remove(InodeId inode) {
-    versions.remove(inode);
+  /**
+   * Records that the kernel's length and pages may match no version. Its greatest length is kept,
+   * so that an open lowers a length that still includes the lost writes.
+   */
+  void onWritesLost(InodeId inode) {
+    if (kernel.skipsOpens()) {
+      versions.remove(inode);
+    } else {
+      versions.update(inode, known -> orNothing(known).afterLostWrites());
+    }
   }
 
   /**
