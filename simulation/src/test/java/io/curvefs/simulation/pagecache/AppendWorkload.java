@@ -14,6 +14,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.IntPredicate;
 
 /**
  * Programs on all hosts append records to shared logs with O_WRONLY | O_APPEND, while others read
@@ -35,7 +36,8 @@ public final class AppendWorkload implements Workload {
   /** The version of a log is the number of its acknowledged records. */
   private final Map<InodeId, SyncedVersions> synced = new HashMap<>();
 
-  private int writers;
+  /** The host of each writer. */
+  private final List<SimulatedMount> writers = new ArrayList<>();
 
   public AppendWorkload(Scenario scenario) {
     this.scenario = scenario;
@@ -79,7 +81,8 @@ public final class AppendWorkload implements Workload {
 
   /** Ends at its first error, because a record that has failed may land after later ones. */
   private void write(SimulatedMount host, LogModel log) throws IOException {
-    int writer = writers++;
+    int writer = writers.size();
+    writers.add(host);
     boolean reopens = simulation.chance(0.5);
     for (int opens = reopens ? programs.size(6) : 1; opens > 0; opens--) {
       List<Integer> written = new ArrayList<>();
@@ -122,11 +125,12 @@ public final class AppendWorkload implements Workload {
   /** Reads a log to its end, and then polls for more. */
   private void follow(SimulatedMount host, LogModel log, int polls) throws IOException {
     boolean hasJournal = scenario.dataMount(host).disk() != null;
+    IntPredicate mayMove = writer -> hasJournal && writers.get(writer).equals(host);
     List<Integer> required = log.acknowledged();
     ByteArrayOutputStream content = new ByteArrayOutputStream();
     try (Descriptor file = programs.open(host, log.inode, Flags.O_RDONLY)) {
       readToEnd(file, log, content);
-      log.checkVisible(content.toByteArray(), required);
+      log.checkVisible(content.toByteArray(), required, mayMove);
       for (int left = polls; left > 0; left--) {
         programs.think(host, Duration.ofSeconds(1));
         int version = synced.get(log.inode).oldestLengthFor(host);
@@ -137,7 +141,7 @@ public final class AppendWorkload implements Workload {
         readToEnd(file, log, content);
       }
       if (hasJournal) {
-        log.checkVisible(content.toByteArray(), required);
+        log.checkVisible(content.toByteArray(), required, mayMove);
       } else {
         log.check(content.toByteArray(), required, true);
       }

@@ -9,8 +9,10 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.IntPredicate;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.IntStream;
 
 /** The records that were appended to a log. Each is a line that begins with its number. */
 final class LogModel {
@@ -52,17 +54,43 @@ final class LogModel {
     return List.copyOf(acknowledged);
   }
 
-  /** Holds even for a reader that has seen its host's journaled appends at provisional offsets. */
   void checkVisible(byte[] content, List<Integer> required) {
+    checkVisible(content, required, writer -> false);
+  }
+
+  /**
+   * Holds even for a reader that has seen its host's journaled appends at provisional offsets. If
+   * they move between two of its reads, it gets a part of one record twice.
+   *
+   * @param mayMove whether a writer has appended through the journal of the reader's host
+   */
+  void checkVisible(byte[] content, List<Integer> required, IntPredicate mayMove) {
     String text = new String(content, ISO_8859_1);
     if (text.indexOf(0) >= 0) {
       throw violation("has zeros at " + (start + text.indexOf(0)));
     }
+    boolean hasMoved = false;
     for (int number : required) {
-      if (!text.contains(lines.get(number).text)) {
+      Line line = lines.get(number);
+      if (text.contains(line.text)) {
+        continue;
+      }
+      if (hasMoved
+          || !mayMove.test(line.writer)
+          || text.lines().noneMatch(read -> repeatsPart(read + "\n", line.text))) {
         throw violation("hides record " + number + ", and ends at " + (start + content.length));
       }
+      hasMoved = true;
     }
+  }
+
+  /** Whether a line is the start of a record, followed by an end of it that overlaps that start. */
+  private static boolean repeatsPart(String read, String record) {
+    return read.length() > record.length()
+        && IntStream.range(read.length() - record.length(), record.length())
+            .anyMatch(
+                cut ->
+                    read.regionMatches(0, record, 0, cut) && record.endsWith(read.substring(cut)));
   }
 
   /**
