@@ -220,6 +220,10 @@ final class RenameOperation {
     }
   }
 
+  /**
+   * A deposed leader may have lost the rename lock, and then sees a loop that never existed. That
+   * is a refusal like any other, which is sent only after the leadership is confirmed.
+   */
   static void checkNotBelow(MutationPlanningContext context, Set<InodeId> moved, InodeId newParent)
       throws ErrorCodeException, CannotPlanYetException {
     InodeId at = newParent;
@@ -228,7 +232,8 @@ final class RenameOperation {
         throw new ErrorCodeException(ErrorCode.EINVAL);
       }
       if (depth == DEPTH_MAX) {
-        throw new IllegalStateException("no path from directory " + newParent + " to the root");
+        throw new ErrorCodeException(
+            ErrorCode.ELOOP, "no path from directory " + newParent + " to the root");
       }
       at = OperationChecks.id(OperationChecks.inode(context, at).getParent());
     }
