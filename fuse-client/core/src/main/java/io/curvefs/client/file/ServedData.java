@@ -31,10 +31,16 @@ public interface ServedData {
    */
   default void inherit(long pagesVersion) {}
 
-  /** Returns true once after a {@link #start} if only the kernel knows the pages that it has. */
-  default boolean takeMustDropPages() {
+  /**
+   * Whether the kernel may still have pages from before the {@link #start} that only it knows. No
+   * open with O_RDWR may keep them, because its program could change one before they are dropped.
+   */
+  default boolean mustDropPages() {
     return false;
   }
+
+  /** Records that the kernel has dropped those pages. */
+  default void onUnknownPagesDropped() {}
 
   /** Records the end of the last such handle. */
   default void stop() {}

@@ -41,6 +41,9 @@ final class FileHandle {
   /** The last close(2) has failed, so its caller knows that the data is not durable. */
   volatile boolean closeFailed;
 
+  /** Its open drops the pages without a base, but no request has proved that yet. */
+  volatile boolean dropsUnknownPages;
+
   /** Whether the file's {@code FileWatch} counts this handle as a reader. */
   volatile boolean isWatchedReader;
 

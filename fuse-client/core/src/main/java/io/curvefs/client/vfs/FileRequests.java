@@ -186,8 +186,9 @@ public final class FileRequests {
     if ((flags & ACCESS_MODE) == READ_WRITE) {
       vfs.handles().allowMapping(opened.handle());
       vfs.locks().lmdb().afterOpen(open);
+      open.dropsUnknownPages = open.data.served().mustDropPages();
     }
-    boolean keepsPages = !open.data.served().takeMustDropPages() && opened.keepPages();
+    boolean keepsPages = !open.dropsUnknownPages && opened.keepPages();
     OpenReply reply =
         cache
             .opens()

@@ -313,6 +313,10 @@ final class OpenFiles {
   FileHandle use(long handle) throws ErrorCodeException {
     FileHandle open = get(handle);
     pageCache.versions().recordUse(open.cached);
+    if (open.dropsUnknownPages) {
+      open.dropsUnknownPages = false;
+      open.data.served().onUnknownPagesDropped();
+    }
     return open;
   }
 

@@ -550,6 +550,25 @@ class MergedWritesTest extends OnLocalMount {
   }
 
   @Test
+  void concurrent_opens_that_a_notice_has_overtaken_all_drop_the_pages() throws IOException {
+    OpenResult reader = vfs.requests().open(file, OpenFlags.READ_ONLY, 0);
+    vfs.requests().finishOpen(reader, OpenFlags.READ_ONLY); // keeps the watch
+    vfs.handles().release(here.handle);
+    OpenResult first = vfs.requests().open(file, OpenFlags.READ_WRITE, 0);
+    OpenResult second = vfs.requests().open(file, OpenFlags.READ_WRITE, 0);
+    there.write(LENGTH - 1, LENGTH);
+    there.sync();
+
+    here = new Host(mount, first);
+    Host concurrent = new Host(mount, second);
+    vfs.handles().release(concurrent.handle);
+    vfs.handles().release(reader.handle());
+
+    assertThat(here.keptPages).isFalse();
+    assertThat(concurrent.keptPages).isFalse();
+  }
+
+  @Test
   void two_hosts_may_write_the_same_data_to_a_forgotten_range() throws IOException {
     forgetServedData();
     Arrays.fill(here.data, (byte) 7);

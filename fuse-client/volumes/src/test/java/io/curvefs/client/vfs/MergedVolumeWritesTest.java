@@ -296,6 +296,25 @@ class MergedVolumeWritesTest {
   }
 
   @Test
+  void no_open_for_writing_keeps_pages_without_a_copy_until_the_kernel_has_dropped_them()
+      throws IOException {
+    vfs.handles().release(here.handle);
+    long reader = vfs.handles().open(file, OpenMode.READ).handle();
+    vfs.reads().readPages(reader, 0, ByteBuffer.allocate(PAGE));
+    vfs.handles().release(reader);
+
+    here = new Host(mount);
+    Host concurrent = new Host(mount);
+    here.read();
+    Host later = new Host(mount);
+    vfs.handles().release(concurrent.handle);
+    vfs.handles().release(later.handle);
+
+    assertThat(concurrent.keepsPages).isFalse();
+    assertThat(later.keepsPages).isTrue();
+  }
+
+  @Test
   void a_descriptor_that_cannot_read_wins_whole() throws IOException {
     long writeOnly = vfs.handles().open(file, OpenMode.WRITE).handle();
     FileRequests.Io write = new FileRequests.Io(9, file, writeOnly, 0, OpenFlags.WRITE_ONLY, true);

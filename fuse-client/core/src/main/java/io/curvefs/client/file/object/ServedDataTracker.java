@@ -70,8 +70,13 @@ final class ServedDataTracker implements ServedData {
   }
 
   @Override
-  public boolean takeMustDropPages() {
-    return mustDropPages.getAndSet(false);
+  public boolean mustDropPages() {
+    return mustDropPages.get();
+  }
+
+  @Override
+  public void onUnknownPagesDropped() {
+    mustDropPages.set(false);
   }
 
   @Override

@@ -128,10 +128,13 @@ final class ServedBytes implements ServedData {
   }
 
   @Override
-  public synchronized boolean takeMustDropPages() {
-    boolean must = mustDropPages;
+  public synchronized boolean mustDropPages() {
+    return mustDropPages;
+  }
+
+  @Override
+  public synchronized void onUnknownPagesDropped() {
     mustDropPages = false;
-    return must;
   }
 
   @Override
