@@ -32,7 +32,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.function.BooleanSupplier;
-import java.util.function.LongPredicate;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -166,10 +165,11 @@ public final class InlineBlockUploader {
         () -> {
           int id = led.queue.rows().fileSystem();
           FileSystem fileSystem = fileSystems.get().get(id);
-          LongPredicate keepsGarbage =
-              inode -> led.leadership.mergeGrace().keepsNew(new FileKey(id, new InodeId(inode)));
+          InlineUploadQueue.KeptGarbage kept =
+              (inode, logIndex) ->
+                  led.leadership.mergeGrace().keeps(new FileKey(id, new InodeId(inode)), logIndex);
           for (QueuedUpload upload :
-              led.queue.startDue(nanoTime.getAsLong(), fileSystem != null, keepsGarbage)) {
+              led.queue.startDue(nanoTime.getAsLong(), fileSystem != null, kept)) {
             put(led, Objects.requireNonNull(fileSystem), upload)
                 .whenCompleteAsync((done, failure) -> endUpload(led, upload, failure), thread);
           }

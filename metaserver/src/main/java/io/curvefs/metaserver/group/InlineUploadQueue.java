@@ -20,7 +20,6 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.function.LongPredicate;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
@@ -44,6 +43,13 @@ public final class InlineUploadQueue {
 
   private static final long RETRY_NANOS = TimeUnit.SECONDS.toNanos(2);
   private static final int UPLOADS_MAX = 64;
+
+  /** The garbage that must stay readable for now. */
+  @FunctionalInterface
+  public interface KeptGarbage {
+    /** Whether that includes what a log entry has left, or a future one leaves, of an inode. */
+    boolean includes(long inode, long logIndex);
+  }
 
   private record BlockKey(long inode, long slice) {
     static BlockKey of(QueuedUpload upload) {
@@ -182,10 +188,8 @@ public final class InlineUploadQueue {
    * Returns the blocks to upload now, awaited ones first. Each needs an {@link #endUpload}.
    *
    * @param hasBucket if false, only finishes unreferenced blocks
-   * @param keepsGarbage whether an inode's unreferenced blocks must stay readable for now
    */
-  public synchronized List<QueuedUpload> startDue(
-      long now, boolean hasBucket, LongPredicate keepsGarbage) {
+  public synchronized List<QueuedUpload> startDue(long now, boolean hasBucket, KeptGarbage kept) {
     nowNanos = now;
     resume(
         block -> {
@@ -214,10 +218,7 @@ public final class InlineUploadQueue {
       if (rows.view().get(RowKeys.orphan(rows.fileSystem(), block.row.getInode())) != null) {
         block.delayNanos = ORPHAN_DELAY_NANOS;
       }
-      // Only an earlier leader can have collected a block's garbage without cancelling it here.
-      boolean isKept =
-          block.row.getLogIndex() > inheritedLogIndex && keepsGarbage.test(block.row.getInode());
-      if (!isKept && !rows.isReferenced(block.row)) {
+      if (!rows.isReferenced(block.row) && !isKept(block.row, kept)) {
         finish(block);
       } else if (hasBucket && isDue(block)) {
         block.mayBeInBucket = true;
@@ -227,6 +228,17 @@ public final class InlineUploadQueue {
       }
     }
     return started;
+  }
+
+  /**
+   * Whether an unreferenced block must be uploaded. An earlier leader may have collected its
+   * garbage without cancelling it here, and nothing would then delete the object.
+   */
+  private boolean isKept(QueuedUpload row, KeptGarbage kept) {
+    if (row.getLogIndex() > inheritedLogIndex) {
+      return kept.includes(row.getInode(), Long.MAX_VALUE);
+    }
+    return rows.findGarbage(row).stream().anyMatch(index -> kept.includes(row.getInode(), index));
   }
 
   @GuardedBy("this")

@@ -54,11 +54,6 @@ public final class MergeGrace {
     return isRecent && opens.mayBeOpen(file);
   }
 
-  /** Whether the garbage that a file leaves now must stay. */
-  public boolean keepsNew(FileKey file) {
-    return keeps(file, Long.MAX_VALUE);
-  }
-
   private synchronized long keptAfter(FileKey file) {
     advance();
     return previous.getOrDefault(file, current.getOrDefault(file, Long.MAX_VALUE));

@@ -7,11 +7,13 @@ import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.DropInlineBlocks;
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.Garbage;
 import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.QueuedUpload;
 import io.curvefs.proto.UploadQueueStart;
 import java.util.Arrays;
 import java.util.List;
+import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -20,6 +22,8 @@ import org.jspecify.annotations.Nullable;
  * skip the tombstones of earlier blocks.
  */
 public record InlineBlockRows(RowView view, int fileSystem) {
+  private static final int GARBAGE_ROWS_SEARCHED = 256;
+
   /** Returns the block, or null if it is not or no longer inline. */
   public @Nullable InlineBlock block(long inode, long slice) {
     return view.get(RowKeys.inlineBlock(fileSystem, inode, slice), InlineBlock.parser());
@@ -53,6 +57,22 @@ public record InlineBlockRows(RowView view, int fileSystem) {
     return chunk != null
         && refersTo(chunk.getExtentsList(), upload.getSlice())
         && namespace.inode(inode) != null;
+  }
+
+  /**
+   * Returns the log index of the garbage row that names an unreferenced block, if it is among the
+   * first ones since the block's commit. The collector has then not finished with the block.
+   */
+  public OptionalLong findGarbage(QueuedUpload upload) {
+    byte[] prefix = RowKeys.garbageOf(fileSystem, upload.getInode());
+    byte[] after = RowKeys.garbage(fileSystem, upload.getInode(), upload.getLogIndex() - 1);
+    return view.scan(prefix, after, GARBAGE_ROWS_SEARCHED).stream()
+        .filter(
+            row ->
+                row.parse(Garbage.parser()).getSlicesList().stream()
+                    .anyMatch(slice -> slice.getId() == upload.getSlice()))
+        .mapToLong(row -> RowKeys.garbageNumberOf(row.key()))
+        .findFirst();
   }
 
   static boolean refersTo(List<Extent> extents, long slice) {

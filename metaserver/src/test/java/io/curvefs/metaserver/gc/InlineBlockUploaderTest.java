@@ -309,6 +309,31 @@ class InlineBlockUploaderTest {
   }
 
   @Test
+  void a_new_leader_keeps_a_replaced_block_readable_while_a_merge_may_need_it() throws Exception {
+    long file = create("f");
+    MutateRequest.Builder base = commit(file, 1, 1, 100);
+    send(base);
+    MutateRequest.Builder compaction = request();
+    compaction
+        .getCompactBuilder()
+        .setInode(file)
+        .setIndex(1)
+        .addAllBefore(base.getCommit().getChunks(0).getExtentsList())
+        .addAfter(extent(2, 0, 100))
+        .addInlineBlocks(InlineBlocks.of(2, data(2, 100)));
+    send(compaction);
+
+    local.restart();
+    advance(1);
+    collect();
+    assertThat(bucket.keys()).containsExactlyInAnyOrder(key(1), key(2));
+
+    local.leadership().opens().report(new SessionId(3), Map.of(), 0);
+    collect();
+    assertThat(bucket.keys()).containsExactly(key(2));
+  }
+
+  @Test
   void a_failing_bucket_declines_only_its_own_new_commits_until_it_recovers() throws Exception {
     long file = create("f");
     faulty.failOften(Operation.PUT, 1, Kind.ACCESS_DENIED);

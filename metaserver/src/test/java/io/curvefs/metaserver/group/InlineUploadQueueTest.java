@@ -32,8 +32,8 @@ class InlineUploadQueueTest {
 
   private static List<QueuedUpload> uploads(InlineUploadQueue queue, boolean keepsGarbage) {
     queue.catchUp();
-    assertThat(queue.startDue(0, true, inode -> keepsGarbage)).isEmpty();
-    return queue.startDue(Duration.ofSeconds(2).toNanos(), true, inode -> keepsGarbage);
+    assertThat(queue.startDue(0, true, (inode, index) -> keepsGarbage)).isEmpty();
+    return queue.startDue(Duration.ofSeconds(2).toNanos(), true, (inode, index) -> keepsGarbage);
   }
 
   @Test
