@@ -57,6 +57,36 @@ class TruncatedFileTest {
         });
   }
 
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void a_new_reader_gets_no_zeros_beside_a_writer_on_its_host(boolean isOld) {
+    ScriptedCluster.run(
+        1,
+        cluster -> {
+          InodeId file = cluster.create(InodeId.ROOT, "file", FileType.REGULAR);
+          SimulatedMount here = cluster.mount(cluster.simulation.driver(), false);
+          kernel = new SimulatedKernel(here.process(), isOld, this::receiveRequest);
+          vfs = new DataMount(here, kernel).vfs();
+          SimulatedMount there = cluster.mount(cluster.simulation.driver(), true);
+          Vfs otherVfs = new DataMount(there).vfs();
+          Descriptor other =
+              new SimulatedKernel(there.process(), isOld, () -> otherVfs)
+                  .open(file, Flags.O_RDWR, false);
+          other.pwrite(0, new byte[PAGE]);
+          other.fsync();
+          Descriptor writer = kernel.open(file, Flags.O_RDWR, false);
+          writer.pread(0, 1);
+          other.ftruncate(100);
+
+          Descriptor reader = kernel.open(file, Flags.O_RDONLY, true);
+
+          // A short read would not lower a greater length if it overlapped one of the writer's.
+          assertThat(kernel.inode(file).length()).isEqualTo(100);
+          assertThat(reader.sendfile(0, PAGE)).hasSize(100);
+          assertThat(reader.isDirect).isFalse();
+        });
+  }
+
   private Vfs receiveRequest() {
     Duration delay = requestDelays.poll();
     if (delay != null && !delay.isZero()) {

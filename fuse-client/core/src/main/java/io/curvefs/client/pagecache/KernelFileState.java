@@ -206,15 +206,29 @@ final class KernelFileState {
   List<KernelAction> onOpenEnding(
       long openedVersion, long openedLength, BooleanSupplier hasWriter) {
     BooleanSupplier hasShrunk =
-        () ->
-            ((openedVersion > greatestVersion && openedLength < greatestLength)
-                    || openedLength < lengthBeforeReset)
-                && !hasWriter.getAsBoolean();
+        () -> isTooLongFor(openedVersion, openedLength) && !hasWriter.getAsBoolean();
     if (!hasShrunk.getAsBoolean()) {
       return NOTHING;
     }
     FollowUp refuse = () -> hasShrunk.getAsBoolean() ? List.of(REFUSE) : NOTHING;
     return List.of(START_RESET, new Attempt(AWAIT_RESET, () -> NOTHING, refuse));
+  }
+
+  /**
+   * Like {@link #onOpenEnding}, for a read-only open beside a writer. It is never refused the page
+   * cache, because the writer's own calls can delay the reset. The lengths that appends and lost
+   * writes have left are not this open's to lower.
+   */
+  List<KernelAction> onOpenBesideWriter(long openedVersion, long openedLength) {
+    boolean hasOwnLength = appendedEnd != 0 || cachesAppends || staleLength != 0;
+    return isTooLongFor(openedVersion, openedLength) && !hasOwnLength
+        ? List.of(START_RESET, AWAIT_RESET)
+        : NOTHING;
+  }
+
+  private boolean isTooLongFor(long openedVersion, long openedLength) {
+    return (openedVersion > greatestVersion && openedLength < greatestLength)
+        || openedLength < lengthBeforeReset;
   }
 
   /**

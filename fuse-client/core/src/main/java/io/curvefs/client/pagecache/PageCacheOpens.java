@@ -78,6 +78,10 @@ public final class PageCacheOpens {
       data.commitAppends(Long.MAX_VALUE);
       executor.run(file, KernelFileState::onOpenBelowAppends);
     } else {
+      if (!handle.isWritable() && file.hasWriter()) {
+        executor.run(
+            file, state -> state.onOpenBesideWriter(handle.openedVersion, handle.openedLength));
+      }
       isStillTooLong =
           !executor.run(
               file,
