@@ -135,7 +135,7 @@ public final class DirectoryPrefetcher {
     PrefetchKind kind = PrefetchKind.of(name);
     if (kind == PrefetchKind.OTHER) {
       runs.onName(directory, inode);
-    } else if (files.getIfPresent(inode) == null) {
+    } else if (!files.asMap().containsKey(inode)) { // a get would count as a use, which costs more
       files.asMap().putIfAbsent(inode, new TrackedFile(new FileGroup(directory, kind)));
     }
   }
