@@ -14,7 +14,7 @@ from harness.cluster import Cluster
 from harness.host import OUTPUT, Host, install, progress, tool
 from harness.report import Json
 
-NUMPY_VERSION = "2.2.6"
+NUMPY_VERSION = "2.6.0"
 PIP = sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check"
 
 

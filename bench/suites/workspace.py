@@ -1,7 +1,7 @@
 """Everyday work on small files by one process at a time: tar, git, pip, Python imports, SQLite and a log.
 
-One program at a time works on numpy 2.2.6, whose wheel pip downloads once. tar and git clone write
-its 491 Python files, and pip installs the wheel. A second mount with its own caches runs grep -r
+One program at a time works on numpy 2.6.0, whose wheel pip downloads once. tar and git clone write
+its 412 Python files, and pip installs the wheel. A second mount with its own caches runs grep -r
 and import numpy three seconds later, and verifies the tree, the database and the log. The first
 round runs on a new cluster, without a warm-up; with --new-clusters, every round does.
 
