@@ -14,6 +14,8 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.List;
 import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -54,6 +56,80 @@ class TruncatedFileTest {
 
           assertThat(reader.sendfile(0, PAGE)).hasSize(100);
           assertThat(reader.isDirect).as("bypasses the page cache").isEqualTo(seconds > 0);
+        });
+  }
+
+  @Test
+  void a_reader_of_a_partly_committed_file_causes_no_reset() {
+    ScriptedHosts.run(
+        hosts -> {
+          ScriptedHosts.Host host = hosts.add();
+          Descriptor writer = host.open(hosts.file, Flags.O_RDWR);
+          writer.pwrite(0, new byte[20 * PAGE]);
+          CompletableFuture<Void> first =
+              hosts.cluster.bucket().stallPutsOf(host.mount().process());
+          hosts.cluster.start(
+              host.mount().process(),
+              () -> {
+                host.kernel().requests().fsync(writer.handle); // as a flush in the background
+                return true;
+              });
+          hosts.cluster.pause(Duration.ofSeconds(1));
+          writer.pwrite(20 * PAGE, new byte[20 * PAGE]);
+          first.complete(null);
+          hosts.cluster.pause(Duration.ofSeconds(1));
+          assertThat(host.mount().namespace().freshAttributes(hosts.file).length())
+              .isEqualTo(20 * PAGE);
+          CompletableFuture<Void> uploads =
+              hosts.cluster.bucket().stallPutsOf(host.mount().process());
+          CompletableFuture<Boolean> synced =
+              hosts.cluster.start(
+                  host.mount().process(),
+                  () -> {
+                    writer.fsync(); // holds the inode's lock, which a reset needs
+                    return true;
+                  });
+          hosts.cluster.pause(Duration.ofMillis(100));
+          long begun = hosts.cluster.simulation.nanos();
+
+          Descriptor reader = host.open(hosts.file, Flags.O_RDONLY);
+
+          assertThat(Duration.ofNanos(hosts.cluster.simulation.nanos() - begun))
+              .isLessThan(Duration.ofMillis(500));
+          assertThat(reader.isDirect).isFalse();
+          uploads.complete(null);
+          hosts.cluster.await(synced);
+        });
+  }
+
+  @Test
+  void an_open_that_the_kernel_has_not_received_proves_no_drop_of_pages() {
+    ScriptedCluster.run(
+        1,
+        cluster -> {
+          InodeId file = cluster.create(InodeId.ROOT, "file", FileType.REGULAR);
+          SimulatedMount here = cluster.mount(cluster.simulation.driver(), true);
+          kernel = new SimulatedKernel(here.process(), false, this::receiveRequest);
+          vfs = new DataMount(here, kernel).vfs();
+          SimulatedMount there = cluster.mount(cluster.simulation.driver(), true);
+          Vfs otherVfs = new DataMount(there).vfs();
+          Descriptor other =
+              new SimulatedKernel(there.process(), false, () -> otherVfs)
+                  .open(file, Flags.O_RDWR, false);
+          other.pwrite(0, new byte[] {1});
+          other.fsync();
+          try (Descriptor first = kernel.open(file, Flags.O_RDONLY, true)) {
+            assertThat(first.pread(0, 1)).containsExactly(1);
+          }
+          cluster.pause(Duration.ofMinutes(1)); // the watch ends
+          other.pwrite(0, new byte[] {2});
+          other.fsync();
+
+          long handle = kernel.requests().open(file, Flags.O_RDONLY, 0).handle();
+          vfs.handles().onUndelivered(handle);
+          vfs.handles().release(handle);
+
+          assertThat(kernel.open(file, Flags.O_RDONLY, true).pread(0, 1)).containsExactly(2);
         });
   }
 

@@ -85,6 +85,11 @@ public final class CachedHandle {
     return file.wouldPad(0) && file.wouldPad(actual.get().length());
   }
 
+  /** Records that the kernel has not received the handle, so that no use of it counts. */
+  public void onUndelivered() {
+    isUsed = true;
+  }
+
   public void beginPassthrough() {
     file.beginPassthrough(this);
   }

@@ -201,29 +201,22 @@ final class KernelFileState {
    * Any other open is about to be answered. If another host has truncated the file, a short read
    * may not lower the kernel's length, because Linux ignores its result if it overlaps another one
    * or a notification. The reset that lowers it may be waiting for a metaserver, and until it ends,
-   * the kernel pads short reads. The open is then refused the page cache.
+   * the kernel pads short reads. The open is then refused the page cache. Beside a writer, only a
+   * read-only open lowers the length, and not one that appends or lost writes have left.
    */
   List<KernelAction> onOpenEnding(
-      long openedVersion, long openedLength, BooleanSupplier hasWriter) {
+      long openedVersion, long openedLength, boolean isWritable, BooleanSupplier hasWriter) {
+    BooleanSupplier mayLower =
+        () -> !isWritable && appendedEnd == 0 && !cachesAppends && staleLength == 0;
     BooleanSupplier hasShrunk =
-        () -> isTooLongFor(openedVersion, openedLength) && !hasWriter.getAsBoolean();
+        () ->
+            isTooLongFor(openedVersion, openedLength)
+                && (!hasWriter.getAsBoolean() || mayLower.getAsBoolean());
     if (!hasShrunk.getAsBoolean()) {
       return NOTHING;
     }
     FollowUp refuse = () -> hasShrunk.getAsBoolean() ? List.of(REFUSE) : NOTHING;
     return List.of(START_RESET, new Attempt(AWAIT_RESET, () -> NOTHING, refuse));
-  }
-
-  /**
-   * Like {@link #onOpenEnding}, for a read-only open beside a writer. It is never refused the page
-   * cache, because the writer's own calls can delay the reset. The lengths that appends and lost
-   * writes have left are not this open's to lower.
-   */
-  List<KernelAction> onOpenBesideWriter(long openedVersion, long openedLength) {
-    boolean hasOwnLength = appendedEnd != 0 || cachesAppends || staleLength != 0;
-    return isTooLongFor(openedVersion, openedLength) && !hasOwnLength
-        ? List.of(START_RESET, AWAIT_RESET)
-        : NOTHING;
   }
 
   private boolean isTooLongFor(long openedVersion, long openedLength) {

@@ -78,15 +78,15 @@ public final class PageCacheOpens {
       data.commitAppends(Long.MAX_VALUE);
       executor.run(file, KernelFileState::onOpenBelowAppends);
     } else {
-      if (!handle.isWritable() && file.hasWriter()) {
-        executor.run(
-            file, state -> state.onOpenBesideWriter(handle.openedVersion, handle.openedLength));
-      }
       isStillTooLong =
           !executor.run(
               file,
               state ->
-                  state.onOpenEnding(handle.openedVersion, handle.openedLength, file::hasWriter));
+                  state.onOpenEnding(
+                      handle.openedVersion,
+                      handle.openedLength,
+                      handle.isWritable(),
+                      file::hasWriter));
     }
     if (!found.lengthIsCurrent()) {
       versions.refreshLength(handle);

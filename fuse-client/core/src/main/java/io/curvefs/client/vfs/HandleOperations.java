@@ -323,6 +323,16 @@ public final class HandleOperations {
     return files.get(handle).data.inode();
   }
 
+  /**
+   * To be called before the release of a handle that the kernel has not received. The release then
+   * does not prove that the kernel has dropped its pages.
+   */
+  public void onUndelivered(long handle) throws ErrorCodeException {
+    FileHandle open = files.get(handle);
+    open.cached.onUndelivered();
+    open.dropsUnknownPages = false;
+  }
+
   public void release(long handle) throws IOException {
     InodeId inode = null;
     boolean endsWriting;

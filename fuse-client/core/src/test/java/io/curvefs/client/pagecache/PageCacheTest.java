@@ -66,7 +66,8 @@ class PageCacheTest {
 
   private boolean openLowersLength(Attributes now) {
     CachedFile file = cache.open(FILE, now, null).file();
-    return file.withState(state -> state.onOpenEnding(now.dataVersion(), now.length(), () -> false))
+    return file.withState(
+            state -> state.onOpenEnding(now.dataVersion(), now.length(), false, () -> false))
         .contains(KernelAction.Step.START_RESET);
   }
 

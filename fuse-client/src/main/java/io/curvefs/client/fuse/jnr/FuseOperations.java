@@ -98,6 +98,11 @@ final class FuseOperations {
     }
   }
 
+  private long undelivered(long handle) throws IOException {
+    vfs.handles().onUndelivered(handle);
+    return handle;
+  }
+
   /** Releases a handle if it exists. */
   @FunctionalInterface
   private interface HandleReleaser {
@@ -185,7 +190,7 @@ final class FuseOperations {
         FuseOperation.CREATE,
         handle -> {
           if (vfs.handles().isOpen(handle)) {
-            vfs.handles().release(handle);
+            vfs.handles().release(undelivered(handle));
           }
         });
     ByteString name = FuseRequestRunner.name(nameAddress);
@@ -212,7 +217,7 @@ final class FuseOperations {
       delivered = replies.created(request, fileInfo, handle, caching, node, attributes, timeout);
     } finally {
       if (!delivered) {
-        abortOpen(FuseOperation.CREATE, () -> vfs.handles().release(handle));
+        abortOpen(FuseOperation.CREATE, () -> vfs.handles().release(undelivered(handle)));
       }
     }
   }
@@ -239,7 +244,13 @@ final class FuseOperations {
       replies.opened(request, MappedPageSync.HANDLE, FOPEN_KEEP_CACHE | FOPEN_NO_FLUSH, 0);
       return;
     }
-    releaseUndelivered(FuseOperation.OPEN, handle -> closeIfOpen(inode, handle));
+    releaseUndelivered(
+        FuseOperation.OPEN,
+        handle -> {
+          if (vfs.handles().isOpen(handle)) {
+            close(inode, undelivered(handle));
+          }
+        });
     int flags = flags(fileInfo);
     OpenResult opened =
         vfs.requests().open(requests.inode(inode), flags, replies.callerThread(request));
@@ -263,7 +274,7 @@ final class FuseOperations {
       delivered = replies.opened(request, handle, reply, local);
     } finally {
       if (!delivered) {
-        abortOpen(FuseOperation.OPEN, () -> close(inode, handle));
+        abortOpen(FuseOperation.OPEN, () -> close(inode, undelivered(handle)));
       }
     }
   }
