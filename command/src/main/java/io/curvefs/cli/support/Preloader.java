@@ -5,9 +5,7 @@ import io.curvefs.client.control.ControlChannel;
 import io.curvefs.client.control.WarmupControlClient;
 import io.curvefs.runtime.auth.TlsContext;
 import io.curvefs.runtime.auth.TokenSource;
-import io.curvefs.runtime.libc.LibC;
 import java.io.IOException;
-import java.util.Objects;
 
 /**
  * Initializes on a second core what a short command will need, while the main thread parses the
@@ -25,11 +23,7 @@ final class Preloader {
     switch (command) {
       case "warmup" -> start(WarmupControlClient::preload);
       case "clone", "job", "remove", "snapshot", "umount" -> start(ControlChannel::preload);
-      case "clients", "dump", "status" -> start(Preloader::loadTls);
-      case "mount" -> {
-        start(() -> Objects.requireNonNull(LibC.INSTANCE));
-        start(Preloader::loadTls);
-      }
+      case "clients", "dump", "mount", "status" -> start(Preloader::loadTls);
       case "info", "summary" -> start(Preloader::loadForThisUser);
       default -> {}
     }
