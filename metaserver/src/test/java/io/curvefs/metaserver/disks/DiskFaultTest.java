@@ -7,6 +7,7 @@ import io.curvefs.metaserver.backup.BackupReader;
 import io.curvefs.metaserver.backup.DataDirectoryRestorer;
 import io.curvefs.metaserver.disks.ClusterTemplate.Age;
 import io.curvefs.metaserver.disks.DiskFaultCell.Situation;
+import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.testing.FreePorts;
@@ -210,7 +211,11 @@ class DiskFaultTest {
     cluster.start(1);
     for (int flushes = 0; DiskFaultCell.damageRecords(cluster.data(1)).isEmpty(); flushes++) {
       assertThat(flushes).as("flushes without a compaction").isLessThan(20);
-      cluster.dataReplica(1).flushRows();
+      try {
+        cluster.dataReplica(1).flushRows();
+      } catch (RowStoreFailedException e) { // the compaction has failed before the next write
+        assertThat(e).hasMessageContaining("checksum mismatch");
+      }
       cluster.createFiles(1);
     }
 
