@@ -44,17 +44,16 @@ import org.jspecify.annotations.NullMarked;
 @AnalyzeClasses(
     packages = "io.curvefs",
     importOptions = {
-      ImportOption.DoNotIncludeTests.class,
-      ArchitectureTest.DoNotIncludeTestJars.class,
+      ArchitectureTest.DoNotIncludeTests.class,
       ArchitectureTest.DoNotIncludeMessages.class
     })
 @ArchTag("extended")
 class ArchitectureTest {
-  /** Excludes the test fixtures that modules share. */
-  static final class DoNotIncludeTestJars implements ImportOption {
+  /** Excludes the tests in any output directory, and the test fixtures that modules share. */
+  static final class DoNotIncludeTests implements ImportOption {
     @Override
     public boolean includes(Location location) {
-      return !location.contains("-tests.jar");
+      return !location.contains("-tests.jar") && !location.contains("/test-classes/");
     }
   }
 
