@@ -357,7 +357,7 @@ class AccessTimesTest {
                     .readWithAttributes(
                         host.vfs.directories().open(InodeId.ROOT),
                         0,
-                        (entry, inode, type, next, attributes) ->
+                        (entry, inode, type, next, attributes, leased) ->
                             !entry.equals(name("old")) || listed.add(attributes));
                 return true;
               });

@@ -165,7 +165,7 @@ class ReusedNameTest {
       onRemover(() -> remover.freshAttributes(distant));
       test.pause(Duration.ofSeconds(25));
       onRemover(() -> remover.attributes(remover.child(directory, NAME)));
-      assertThat(remover.pinName(directory, NAME, child, () -> {})).isTrue();
+      assertThat(remover.pinName(directory, NAME, child, null, () -> {})).isTrue();
       return test.simulation.nanos();
     }
 

@@ -75,8 +75,8 @@ class UnansweredRemovalTest {
               .as("the removal is not yet overdue")
               .isLessThan(Duration.ofSeconds(1));
           CompletableFuture<InodeId> found = test.start(host, () -> remover.child(ROOT, NAME));
-          boolean isPinned = remover.pinName(ROOT, NAME, old, () -> {});
-          assertThat(remover.pinName(ROOT, name("kept"), kept, () -> {})).isTrue();
+          boolean isPinned = remover.pinName(ROOT, NAME, old, null, () -> {});
+          assertThat(remover.pinName(ROOT, name("kept"), kept, null, () -> {})).isTrue();
           assertThat(remover.isLeased(ROOT, name("kept"))).isTrue();
           test.cluster.network().heal();
           assertThat(test.await(found)).isEqualTo(reused);

@@ -245,7 +245,7 @@ final class FleetHost {
             .readWithAttributes(
                 handle,
                 offset[0],
-                (name, inode, type, next, attributes) -> {
+                (name, inode, type, next, attributes, leased) -> {
                   if (inReply[0] == ENTRIES_PER_REPLY) {
                     return false;
                   }

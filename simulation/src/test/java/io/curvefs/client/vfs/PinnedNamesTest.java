@@ -187,7 +187,7 @@ class PinnedNamesTest {
     VfsMount second = new VfsMount(cluster, DEFAULTS);
     cluster.until("a pinned name", () -> pins(reader, kept));
     writer.vfs.attributes().set(SetAttributes.newBuilder().setInode(changed.value()).setMode(0));
-    assertThat(reader.namespace.pinName(ROOT, name("kept"), kept, () -> {}))
+    assertThat(reader.namespace.pinName(ROOT, name("kept"), kept, null, () -> {}))
         .as("pinning after a change that removes no name")
         .isTrue();
     for (InodeId shard : shards) {

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.DirectoryPage;
+import io.curvefs.client.meta.LeasedEntry;
 import io.curvefs.client.meta.cache.ListingState;
 import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -121,7 +122,7 @@ final class Kernel {
       }
       return child; // the name was valid, even if the inode has been removed since
     }
-    pinAtRandom(entry, child, 0.8);
+    pinAtRandom(entry, child, null, 0.8);
     return child;
   }
 
@@ -131,11 +132,11 @@ final class Kernel {
   }
 
   /** A mount pins only in quiet or private directories, but consistency must not depend on that. */
-  private void pinAtRandom(Entry entry, InodeId child, double chance) {
+  private void pinAtRandom(Entry entry, InodeId child, LeasedEntry listed, double chance) {
     if (process.simulation().chance(chance)
         && (process.simulation().chance(0.5)
-            ? namespace.pinName(entry.parent(), entry.bytes(), child, () -> {})
-            : namespace.pinPrivateName(entry.parent(), entry.bytes(), child, () -> {}))) {
+            ? namespace.pinName(entry.parent(), entry.bytes(), child, listed, () -> {})
+            : namespace.pinPrivateName(entry.parent(), entry.bytes(), child, listed, () -> {}))) {
       long timeout = KernelNameTracker.TIMEOUT_MAX.toNanos();
       long startDelay = process.random().nextLong(timeout / 2);
       names.put(entry, new CachedName(child, process.nanoTime() + startDelay + timeout));
@@ -144,15 +145,21 @@ final class Kernel {
 
   SortedMap<String, Dentry> list(InodeId directory) throws ErrorCodeException {
     SortedMap<String, Dentry> entries = new TreeMap<>();
+    Map<String, LeasedEntry> leased = new HashMap<>();
     ListingState listing = namespace.beginListing();
     for (ByteString after = ByteString.EMPTY; after != null; ) {
       DirectoryPage page = namespace.list(directory, after, listing);
-      page.entries().forEach(each -> entries.put(each.getName().toStringUtf8(), each.getDentry()));
+      for (int i = 0; i < page.entries().size(); i++) {
+        String name = page.entries().get(i).getName().toStringUtf8();
+        entries.put(name, page.entries().get(i).getDentry());
+        leased.put(name, page.leasedAt(i));
+      }
       after = page.resumeAfter();
     }
     entries.forEach(
         (name, dentry) ->
-            pinAtRandom(new Entry(directory, name), new InodeId(dentry.getChild()), 0.2));
+            pinAtRandom(
+                new Entry(directory, name), new InodeId(dentry.getChild()), leased.get(name), 0.2));
     return entries;
   }
 
@@ -161,11 +168,11 @@ final class Kernel {
     Create.Builder create = request(entry, type);
     if (type != FileType.REGULAR) {
       InodeId made = change(List.of(entry), () -> namespace.mutator().create(create)).id();
-      pinAtRandom(entry, made, 0.2);
+      pinAtRandom(entry, made, null, 0.2);
       return made;
     }
     InodeId file = change(List.of(entry), () -> namespace.mutator().createOpen(create)).id();
-    pinAtRandom(entry, file, 0.2);
+    pinAtRandom(entry, file, null, 0.2);
     namespace.close(file);
     return file;
   }

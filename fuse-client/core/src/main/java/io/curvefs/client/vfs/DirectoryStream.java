@@ -5,6 +5,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.DirectoryPage;
+import io.curvefs.client.meta.LeasedEntry;
 import io.curvefs.client.meta.cache.ListingState;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -89,6 +90,7 @@ final class DirectoryStream {
   /** The fetched entries of one page. */
   private static final class PageEntries {
     final ListedPage page;
+    final DirectoryPage fetched;
     final List<DirectoryEntry> entries;
     final boolean isLast;
 
@@ -99,10 +101,18 @@ final class DirectoryStream {
 
     PageEntries(ListedPage page, DirectoryPage fetched, long changes) {
       this.page = page;
+      this.fetched = fetched;
       this.entries = fetched.entries();
       this.isLast = fetched.resumeAfter() == null;
       this.changes = changes;
     }
+  }
+
+  /** Like {@link OpenDirectories.NameVisitor}, with what {@link DirectoryPage#leasedAt} returns. */
+  @FunctionalInterface
+  interface Visitor {
+    boolean visit(
+        ByteString name, InodeId inode, FileType type, long next, @Nullable LeasedEntry leased);
   }
 
   /** The place before the entry with this index, or the end of the page. */
@@ -154,8 +164,7 @@ final class DirectoryStream {
    *     starts at 0 or continues the last one
    * @throws ErrorCodeException EINVAL if the place of the offset is unknown
    */
-  synchronized void read(long offset, int maxAfterSeek, OpenDirectories.NameVisitor visitor)
-      throws ErrorCodeException {
+  synchronized void read(long offset, int maxAfterSeek, Visitor visitor) throws ErrorCodeException {
     int left = offset == 0 || offset == readTo ? Integer.MAX_VALUE : maxAfterSeek;
     long at = offset;
     if (at == 0) {
@@ -170,11 +179,11 @@ final class DirectoryStream {
         seekPages.clear();
       }
       firstPage = null;
-      if (!visitor.visit(DOT, directory, FileType.DIRECTORY, ++at)) {
+      if (!visitor.visit(DOT, directory, FileType.DIRECTORY, ++at, null)) {
         return;
       }
     }
-    if (at == 1 && !visitor.visit(DOT_DOT, parent, FileType.DIRECTORY, ++at)) {
+    if (at == 1 && !visitor.visit(DOT_DOT, parent, FileType.DIRECTORY, ++at, null)) {
       return;
     }
     firstPage = null;
@@ -190,7 +199,8 @@ final class DirectoryStream {
         }
         long next = usesPositions ? names.page.positionOffset(i) : names.page.hashOffset(i);
         InodeId child = new InodeId(entry.getDentry().getChild());
-        if (!visitor.visit(entry.getName(), child, entry.getDentry().getType(), next)) {
+        if (!visitor.visit(
+            entry.getName(), child, entry.getDentry().getType(), next, names.fetched.leasedAt(i))) {
           return;
         }
         readTo = next;

@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.file.prefetch.DirectoryPrefetcher;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.LeasedEntry;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.MetadataCachePolicy;
 import io.curvefs.client.meta.lease.KernelNameTracker;
@@ -16,6 +17,7 @@ import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.InterruptedIOException;
 import java.time.Duration;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Resolves names for the kernel, and decides how long it may cache them.
@@ -75,8 +77,16 @@ public final class NameResolver {
   /** Decides how long the kernel may cache the entries of one directory. */
   @FunctionalInterface
   public interface EntryTimeouts {
-    /** Returns the timeout, which starts now: nothing that can block may precede the reply. */
-    Duration grant(ByteString name, Attributes child);
+    /**
+     * Returns the timeout, which starts now: nothing that can block may precede the reply.
+     *
+     * @param listed the entry, if a listing has just found it to be leased
+     */
+    Duration grant(ByteString name, Attributes child, @Nullable LeasedEntry listed);
+
+    default Duration grant(ByteString name, Attributes child) {
+      return grant(name, child, null);
+    }
   }
 
   NameResolver(
@@ -225,7 +235,8 @@ public final class NameResolver {
     Attributes leased = namespace.leasedAttributes(parent);
     boolean isQuiet = leased != null && age(leased, now) > QUIET_SECONDS;
     boolean isImmutable = !noOpen && leased != null && snapshots.isComplete(leased);
-    return (name, child) -> {
+    Runnable onPin = () -> nodes.onPin(parentNode);
+    return (name, child, listed) -> {
       writeback.onLookup(parent, name, child);
       if (isImmutable && snapshots.mayKeepName(child)) {
         return SnapshotCachePolicy.TIMEOUT;
@@ -248,11 +259,10 @@ public final class NameResolver {
           || !(mayPin || (leased != null && privateDirectories.shouldPin(leased, child)))) {
         return Duration.ZERO;
       }
-      Runnable onPin = () -> nodes.onPin(parentNode);
       boolean isPinned =
           mayPin
-              ? namespace.pinName(parent, name, child.id(), onPin)
-              : namespace.pinPrivateName(parent, name, child.id(), onPin);
+              ? namespace.pinName(parent, name, child.id(), listed, onPin)
+              : namespace.pinPrivateName(parent, name, child.id(), listed, onPin);
       return isPinned ? pinned : Duration.ZERO;
     };
   }

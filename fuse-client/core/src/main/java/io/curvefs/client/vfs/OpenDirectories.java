@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.LeasedEntry;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.pagecache.StaleReadGuard;
@@ -147,7 +148,11 @@ public final class OpenDirectories {
    *     entry, from any open of the directory
    */
   public void read(long handle, long offset, NameVisitor visitor) throws ErrorCodeException {
-    toRead(handle).read(offset, Integer.MAX_VALUE, visitor);
+    toRead(handle)
+        .read(
+            offset,
+            Integer.MAX_VALUE,
+            (name, inode, type, next, leased) -> visitor.visit(name, inode, type, next));
   }
 
   private DirectoryStream toRead(long handle) throws ErrorCodeException {
@@ -164,9 +169,15 @@ public final class OpenDirectories {
      *
      * @param attributes what {@link AttributeOperations#get} would return, or null if the caller
      *     must request them separately
+     * @param leased for {@link NameResolver.EntryTimeouts#grant}
      */
     boolean visit(
-        ByteString name, InodeId inode, FileType type, long next, @Nullable Attributes attributes);
+        ByteString name,
+        InodeId inode,
+        FileType type,
+        long next,
+        @Nullable Attributes attributes,
+        @Nullable LeasedEntry leased);
   }
 
   /** Like {@link #read}, but also returns attributes (readdirplus). */
@@ -177,15 +188,21 @@ public final class OpenDirectories {
     stream.read(
         offset,
         ENTRIES_AFTER_SEEK,
-        (name, inode, type, next) -> {
-          Attributes attributes = attributes(stream, name, inode);
+        (name, inode, type, next, listed) -> {
+          // first, or the file could be closed with a new length in between
+          FileIo open = files.find(inode);
+          LeasedEntry leased = listed != null && listed.staysLeased(0) ? listed : null;
+          Attributes cached = leased != null ? leased.attributes() : stream.attributes(name, inode);
+          Attributes attributes =
+              cached == null ? null : shown(stream.directory(), name, cached, open);
           boolean taken =
               visitor.visit(
                   name,
                   inode,
                   type,
                   next,
-                  attributes == null ? null : files.accessTimes.show(attributes));
+                  attributes == null ? null : files.accessTimes.show(attributes),
+                  leased);
           if (taken && attributes != null) {
             staleReads.recordAttributes(attributes);
             recorded.add(attributes);
@@ -198,21 +215,16 @@ public final class OpenDirectories {
   }
 
   /** Like {@link AttributeOperations#get}, for an entry returned by a listing. */
-  private @Nullable Attributes attributes(DirectoryStream stream, ByteString name, InodeId inode) {
-    // first, or the file could be closed with a new length in between
-    FileIo open = files.find(inode);
-    Attributes listed = stream.attributes(name, inode);
-    if (listed == null) {
-      return null;
-    }
-    pending.log().onName(stream.directory(), name, listed);
+  private @Nullable Attributes shown(
+      InodeId directory, ByteString name, Attributes listed, @Nullable FileIo open) {
+    pending.log().onName(directory, name, listed);
     if (open == null) {
       return pending.show(listed);
     }
     try {
       Attributes current =
           files.pageCache.reported(
-              open.withUncommitted(() -> pending.show(namespace.attributes(inode))));
+              open.withUncommitted(() -> pending.show(namespace.attributes(listed.id()))));
       return files.pageCache.exposesPadding(current) ? null : current; // left to a lookup
     } catch (ErrorCodeException e) {
       return null; // a later lookup reports the error

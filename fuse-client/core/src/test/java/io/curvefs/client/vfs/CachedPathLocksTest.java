@@ -121,7 +121,7 @@ class CachedPathLocksTest {
     vfs.paths()
         .entryTimeouts(KernelNodes.ROOT, WallClock.SYSTEM.now(), false)
         .grant(NAME, vfs.attributes().get(inode));
-    mount.namespace.pinName(InodeId.ROOT, NAME, inode, () -> {});
+    mount.namespace.pinName(InodeId.ROOT, NAME, inode, null, () -> {});
     long handle = vfs.requests().open(inode, OpenFlags.READ_ONLY, 1).handle();
     vfs.requests().finishOpen(new OpenResult(handle, true, true), OpenFlags.READ_ONLY);
     vfs.requests().getattrForRead(inode, handle);

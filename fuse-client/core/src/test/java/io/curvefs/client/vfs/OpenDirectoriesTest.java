@@ -297,11 +297,11 @@ class OpenDirectoriesTest extends OnLocalMount {
 
     vfs.directories()
         .readWithAttributes(
-            handle, all.get(9), (name, inode, type, next, known) -> offsets.add(next));
+            handle, all.get(9), (name, inode, type, next, known, leased) -> offsets.add(next));
     assertThat(offsets).isEqualTo(all.subList(10, 14));
     vfs.directories()
         .readWithAttributes(
-            handle, all.get(13), (name, inode, type, next, known) -> offsets.add(next));
+            handle, all.get(13), (name, inode, type, next, known, leased) -> offsets.add(next));
     assertThat(offsets).hasSize(42).doesNotHaveDuplicates();
     vfs.directories().release(handle);
   }

@@ -120,7 +120,9 @@ class PendingDataTest extends OnLocalMount {
     long listing = vfs.directories().open(directory);
     vfs.directories()
         .readWithAttributes(
-            listing, 0, (name, inode, type, next, found) -> !inode.equals(file) || seen.add(found));
+            listing,
+            0,
+            (name, inode, type, next, found, leased) -> !inode.equals(file) || seen.add(found));
     vfs.directories().release(listing);
     seen.add(vfs.paths().lookup(directory, name("f")));
     seen.add(stat());

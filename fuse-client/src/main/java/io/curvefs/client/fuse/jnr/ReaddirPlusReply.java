@@ -2,6 +2,7 @@ package io.curvefs.client.fuse.jnr;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.LeasedEntry;
 import io.curvefs.client.vfs.KernelNodes;
 import io.curvefs.client.vfs.NameResolver;
 import io.curvefs.client.vfs.OpenDirectories;
@@ -23,7 +24,8 @@ final class ReaddirPlusReply implements OpenDirectories.EntryVisitor {
   private final Function<Attributes, Duration> attributeTimeouts;
   private final List<ListedEntry> entries = new ArrayList<>();
 
-  private record ListedEntry(int position, ByteString name, Attributes attributes) {}
+  private record ListedEntry(
+      int position, ByteString name, Attributes attributes, @Nullable LeasedEntry leased) {}
 
   ReaddirPlusReply(ByteBuffer data, Function<Attributes, Duration> attributeTimeouts) {
     this.data = data;
@@ -32,11 +34,16 @@ final class ReaddirPlusReply implements OpenDirectories.EntryVisitor {
 
   @Override
   public boolean visit(
-      ByteString name, InodeId inode, FileType type, long next, @Nullable Attributes attributes) {
+      ByteString name,
+      InodeId inode,
+      FileType type,
+      long next,
+      @Nullable Attributes attributes,
+      @Nullable LeasedEntry leased) {
     int position = data.position();
     boolean fits = DirentLayout.putPlus(data, name, inode, type, next);
     if (fits && attributes != null) {
-      entries.add(new ListedEntry(position, name, attributes));
+      entries.add(new ListedEntry(position, name, attributes, leased));
     }
     return fits;
   }
@@ -49,7 +56,7 @@ final class ReaddirPlusReply implements OpenDirectories.EntryVisitor {
   void finish(NameResolver.EntryTimeouts timeouts, KernelNodes nodes, long directory) {
     int end = data.position();
     for (ListedEntry entry : entries) {
-      Duration timeout = timeouts.grant(entry.name, entry.attributes);
+      Duration timeout = timeouts.grant(entry.name, entry.attributes, entry.leased);
       if (!timeout.isZero()) {
         Duration granted = attributeTimeouts.apply(entry.attributes);
         Duration shorter = granted.compareTo(timeout) < 0 ? granted : timeout;

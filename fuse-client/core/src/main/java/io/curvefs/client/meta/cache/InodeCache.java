@@ -73,6 +73,11 @@ public final class InodeCache {
     return known;
   }
 
+  /** See {@link InodeMap#changeCount}. */
+  long changeCount(InodeId inode) {
+    return inodes.changeCount(inode);
+  }
+
   /** Returns a version that an inode had before a request was sent, or 0. */
   public long versionBefore(InodeId inode, long requestSequence) {
     CachedInode known = inodes.get(inode);

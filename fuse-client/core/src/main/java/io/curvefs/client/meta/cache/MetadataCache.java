@@ -53,6 +53,7 @@ public final class MetadataCache {
   private final CacheExpiry expiry;
   private final InodeCache inodes;
   private final DirectoryListingCache directories;
+  private final LeasedPageReader leasedPages;
 
   /**
    * @param leases if any are granted, they must report to {@link #endLease}
@@ -72,6 +73,7 @@ public final class MetadataCache {
     this.expiry = new CacheExpiry(leases, nanoTime);
     this.inodes = new InodeCache(options, policy, space, expiry, clock);
     this.directories = new DirectoryListingCache(options, policy, space, expiry);
+    this.leasedPages = new LeasedPageReader(leases, expiry, inodes, directories);
   }
 
   public MetadataCachePolicy policy() {
@@ -180,12 +182,7 @@ public final class MetadataCache {
 
   /** Like {@link #page}, but only if leases cover the listing and the inodes of the page. */
   public @Nullable DirectoryPage leasedPage(InodeId directory, ByteString after) {
-    DirectoryPage page = directories.page(directory, after, Long.MAX_VALUE); // rules out a walk
-    return page != null && page.entries().stream().allMatch(this::hasLeasedInode) ? page : null;
-  }
-
-  private boolean hasLeasedInode(DirectoryEntry entry) {
-    return inodes.staysLeased(new InodeId(entry.getDentry().getChild()), 0);
+    return leasedPages.read(directory, after);
   }
 
   private boolean hasFreshInode(DirectoryEntry entry) {

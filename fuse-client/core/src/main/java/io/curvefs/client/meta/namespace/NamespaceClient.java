@@ -5,6 +5,7 @@ import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.DirectoryPage;
+import io.curvefs.client.meta.LeasedEntry;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.MetadataCachePolicy;
 import io.curvefs.client.meta.OpenedInode;
@@ -193,26 +194,36 @@ public final class NamespaceClient implements FileAttributeCache {
    * Extends the lease on a name to the kernel's cache, so that the kernel can resolve the name
    * without a lookup. Sends no request.
    *
+   * @param listed the entry, if a listing has just found it to be leased
    * @param beforeCheck runs before the lease is checked, unless no pin is possible
    * @return whether it is guaranteed that no other mount changes the name within {@link
    *     KernelNameTracker#LIFETIME_NANOS}
    */
-  public boolean pinName(InodeId parent, ByteString name, InodeId child, Runnable beforeCheck) {
+  public boolean pinName(
+      InodeId parent,
+      ByteString name,
+      InodeId child,
+      @Nullable LeasedEntry listed,
+      Runnable beforeCheck) {
     KernelNameTracker tracker = meta.kernelNames();
-    if (!inodeCache.staysLeased(child, 0)) {
+    if (listed == null && !inodeCache.staysLeased(child, 0)) {
       tracker.addCandidate(child); // a deadline would make `mayBePinned` true for nothing
       return false;
     }
-    return tracker.add(child) && staysLeased(tracker, parent, name, child, beforeCheck);
+    return tracker.add(child) && staysLeased(tracker, parent, name, child, listed, beforeCheck);
   }
 
   /** Like {@link #pinName}; see {@link KernelNameTracker#addPrivate}. */
   public boolean pinPrivateName(
-      InodeId parent, ByteString name, InodeId child, Runnable beforeCheck) {
+      InodeId parent,
+      ByteString name,
+      InodeId child,
+      @Nullable LeasedEntry listed,
+      Runnable beforeCheck) {
     KernelNameTracker tracker = meta.kernelNames();
-    return inodeCache.staysLeased(child, 0)
+    return (listed != null || inodeCache.staysLeased(child, 0))
         && tracker.addPrivate(child)
-        && staysLeased(tracker, parent, name, child, beforeCheck);
+        && staysLeased(tracker, parent, name, child, listed, beforeCheck);
   }
 
   private boolean staysLeased(
@@ -220,12 +231,14 @@ public final class NamespaceClient implements FileAttributeCache {
       InodeId parent,
       ByteString name,
       InodeId child,
+      @Nullable LeasedEntry listed,
       Runnable beforeCheck) {
     if (!tracker.addName(new EntryName(parent, name))) {
       return false;
     }
     beforeCheck.run();
-    return cache.staysLeased(parent, name, child, KernelNameTracker.LIFETIME_NANOS);
+    return (listed != null && listed.staysLeased(KernelNameTracker.LIFETIME_NANOS))
+        || cache.staysLeased(parent, name, child, KernelNameTracker.LIFETIME_NANOS);
   }
 
   /** Like {@link #pinName}, but for all names of an inode. */

@@ -67,6 +67,14 @@ public final class InodeMap<V> {
     return key;
   }
 
+  /**
+   * Returns a counter that rises whenever an inode's value is stored or removed, and with some
+   * other values too. Takes no lock.
+   */
+  public long changeCount(InodeId inode) {
+    return stripeOf(inode).changeCount();
+  }
+
   public @Nullable V get(InodeId inode) {
     PackedMap stripe = stripeOf(inode);
     byte[] key = key(inode);

@@ -28,6 +28,8 @@ public final class PackedMap {
   /** In key order. No block is empty. */
   private final List<Block> blocks = new ArrayList<>(1);
 
+  private volatile long changeCount;
+
   // The cursor: a record of `block`, or its end. A search resumes here if the key is not smaller.
   private @Nullable Block block;
   private int blockIndex;
@@ -66,6 +68,15 @@ public final class PackedMap {
     return blocks.isEmpty();
   }
 
+  /** Returns a counter that rises with each change of the records. Any thread may call it. */
+  long changeCount() {
+    return changeCount;
+  }
+
+  private void countChange() {
+    changeCount = changeCount + 1;
+  }
+
   public byte @Nullable [] get(byte[] key) {
     if (blocks.isEmpty()) {
       return null;
@@ -79,6 +90,7 @@ public final class PackedMap {
   /** Adds or replaces a record, and returns the number of bytes by which the map grew. */
   @CanIgnoreReturnValue
   public int put(byte[] key, byte[] value) {
+    countChange();
     boolean found = false;
     if (blocks.isEmpty()) {
       blocks.add(new Block(new byte[0], 0, 0));
@@ -113,6 +125,7 @@ public final class PackedMap {
     if (blocks.isEmpty() || !seek(key)) {
       return null;
     }
+    countChange();
     Block in = blocks.get(blockIndex);
     byte[] value = Arrays.copyOfRange(in.data, valueAt, recordEnd);
     shift(in, recordEnd, recordAt - recordEnd);
@@ -190,6 +203,7 @@ public final class PackedMap {
   }
 
   private void release(Block removed, @Nullable BiConsumer<byte[], byte[]> evicted) {
+    countChange();
     space.charge(-removed.used);
     if (evicted != null) {
       visit(

@@ -418,7 +418,7 @@ class SnapshotRestoreJobTest {
           .readWithAttributes(
               handle,
               offset[0],
-              (name, inode, type, next, attributes) -> {
+              (name, inode, type, next, attributes, leased) -> {
                 if (found.size() > size) {
                   return false;
                 }
