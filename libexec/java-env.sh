@@ -217,17 +217,21 @@ choose_compiler() {
     -XX:Tier4InvocationThreshold=60 -XX:Tier4MinInvocationThreshold=30 -XX:Tier4CompileThreshold=1000 "${@:2}")
 }
 
-# choose_server_compiler CORES : for the metaserver and the embedded store. With no core to spare, C1 code only counts calls,
-# and C2 starts later. Only for Java 17: later versions inline by relative call counts, which such code does not update.
+# choose_server_compiler CORES : for the metaserver and the embedded store, if they have no core to spare for compiling.
+# With Java 17, C1 code only counts calls, and C2 starts later. Later versions inline by relative call counts, which such
+# code does not update, so their C2 inlines less instead.
 choose_server_compiler() {
   local java java_version java_release
   ! user_selects_compiler || return 0
-  if (($1 <= 2)) && select_java && [ "$java_version" = 17 ]; then
+  (($1 <= 2)) || return 0
+  if select_java && [ "$java_version" = 17 ]; then
     compiler=("${interpreter_profiling[@]}" -XX:-C1Profile{Branches,Calls,VirtualCalls,InlinedCalls,Checkcasts}
       -XX:Tier4InvocationThreshold=30000 -XX:Tier4MinInvocationThreshold=5000 -XX:Tier4CompileThreshold=100000
       -XX:Tier4BackEdgeThreshold=250000 -XX:Tier3InvocationThreshold=30 -XX:Tier3MinInvocationThreshold=15)
     # Only C2 uses the processor's AES instructions, so the ciphers do not wait.
     compiler+=(-XX:CompileCommand=quiet '-XX:CompileCommand=CompileThresholdScaling,com.sun.crypto.provider.*::*,0.03')
+  else
+    compiler=(-XX:FreqInlineSize=50 -XX:MaxInlineLevel=5 -XX:InlineSmallCode=1000)
   fi
 }
 compiler=()

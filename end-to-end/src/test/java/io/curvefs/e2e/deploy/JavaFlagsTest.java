@@ -124,6 +124,14 @@ class JavaFlagsTest {
   }
 
   @Test
+  void only_a_server_on_two_cores_limits_inlining() {
+    String flag = "-XX:MaxInlineLevel=5";
+    assertThat(metaserver(2, "").contains(flag)).isEqualTo(Runtime.version().feature() > 17);
+    assertThat(metaserver(4, "")).doesNotContain(flag);
+    assertThat(metaserver(2, "-XX:TieredStopAtLevel=4")).doesNotContain(flag);
+  }
+
+  @Test
   void only_small_hosts_profile_in_the_interpreter() {
     String flag = "-XX:Tier0ProfilingStartPercentage=5";
     assertThat(mount(2, "")).contains(flag);
