@@ -432,6 +432,7 @@ public final class DirectoryListingCache {
             known.invalidateAll();
             evictIfUnused(known);
           });
+      countChange(directory);
     }
   }
 

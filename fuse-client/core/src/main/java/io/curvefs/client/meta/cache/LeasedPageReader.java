@@ -56,6 +56,7 @@ final class LeasedPageReader {
       if (record == null || !expiry.isLeased(record)) {
         return null;
       }
+      record.clearChunks(); // in this copy only, which an open directory keeps
       leased.add(
           new Entry(
               new EntryName(directory, entry.getName()),

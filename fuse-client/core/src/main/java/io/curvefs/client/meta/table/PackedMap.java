@@ -73,8 +73,9 @@ public final class PackedMap {
     return changeCount;
   }
 
+  @SuppressWarnings("NonAtomicVolatileUpdate") // only one thread at a time changes the map
   private void countChange() {
-    changeCount = changeCount + 1;
+    changeCount++;
   }
 
   public byte @Nullable [] get(byte[] key) {
