@@ -216,6 +216,9 @@ public final class SessionOpenInodeTracker {
 
   /** Like {@link #holders}, without those given. Visits all sessions only if there are others. */
   public synchronized List<SessionId> holdersBesides(FileKey file, List<SessionId> known) {
+    if (!opens.containsKey(file)) {
+      return List.of();
+    }
     long others =
         opens.getOrDefault(file, 0) - known.stream().filter(one -> isOpenBy(file, one)).count();
     return bySession.entrySet().stream()

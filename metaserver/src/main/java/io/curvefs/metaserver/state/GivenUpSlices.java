@@ -7,6 +7,7 @@ import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.SplitKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.Chunk;
+import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FenceSlices;
@@ -48,8 +49,12 @@ public final class GivenUpSlices {
   public boolean areCommittedBy(Effect effect) {
     if (effect.hasCommitExtents() && !effect.getCommitExtents().getShared()) {
       long inode = effect.getCommitExtents().getInode();
-      return effect.getCommitExtents().getChunksList().stream()
-          .anyMatch(chunk -> areAdded(inode, chunk.getIndex(), chunk.getExtentsList()));
+      for (ChunkExtents chunk : effect.getCommitExtents().getChunksList()) {
+        if (areAdded(inode, chunk.getIndex(), chunk.getExtentsList())) {
+          return true;
+        }
+      }
+      return false;
     }
     if (effect.hasReplaceExtents()) {
       return areAdded(
@@ -67,7 +72,8 @@ public final class GivenUpSlices {
 
   /** A retried commit and a compaction may name objects that the chunk already has. */
   private boolean areAdded(long inode, int index, List<Extent> extents) {
-    List<Extent> fenced = extents.stream().filter(this::isFenced).toList();
+    List<Extent> fenced = new ArrayList<>(extents);
+    fenced.removeIf(extent -> !isFenced(extent));
     if (fenced.isEmpty()) {
       return false;
     }
@@ -85,8 +91,12 @@ public final class GivenUpSlices {
   }
 
   private boolean isFenced(long slice) {
-    return rangesOf(new SliceId(slice).writer()).stream()
-        .anyMatch(range -> range.getFirst() <= slice && slice <= range.getLast());
+    for (SliceRange range : rangesOf(new SliceId(slice).writer())) {
+      if (range.getFirst() <= slice && slice <= range.getLast()) {
+        return true;
+      }
+    }
+    return false;
   }
 
   private List<SliceRange> rangesOf(long writer) {
