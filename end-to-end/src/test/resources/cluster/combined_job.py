@@ -8,6 +8,7 @@ OTHER_TREE is the same tree on another mount. A step may fail only while the fil
 """
 
 import contextlib
+import mmap
 import os
 import random
 import sqlite3
@@ -21,6 +22,10 @@ CHECKPOINT_BYTES = 1_500_000
 CHECKPOINTS_KEPT = 5
 RECORDS = 16
 RECORD_BYTES = 50_000
+RANKS = 3
+CELL_BYTES = 7
+SHARED_FILES = ("cells", "journaled/cells")
+FIRST_USER = 1000
 
 
 def content(name, size):
@@ -48,6 +53,11 @@ def array(rank, step):
     return b"".join(record(rank, step, index) for index in range(RECORDS))
 
 
+def cell(rank, step):
+    """Returns the offset and data of a cell. The ranks' cells alternate, so they all write to the same pages."""
+    return (step * RANKS + rank) * CELL_BYTES, content(f"cell {rank} {step}", CELL_BYTES)
+
+
 def require(condition, problem):
     if not condition:
         sys.exit(problem)
@@ -57,8 +67,9 @@ def expect(path, data):
     require(path.read_bytes() == data, f"{path} has wrong data")
 
 
-def publish(temporary, path, data):
+def publish(temporary, path, data, owner):
     with temporary.open("wb") as file:
+        os.fchown(file.fileno(), owner, owner)
         file.write(data)
         file.flush()
         os.fsync(file.fileno())
@@ -69,14 +80,41 @@ def database(tree):
     return contextlib.closing(sqlite3.connect(tree / "steps.db", timeout=600))
 
 
-def run_step(rank, step, tree, other, log):
+@contextlib.contextmanager
+def shared_file(name, tree, other):
+    """Yields a mapping of the file on this host, and a descriptor of it on another."""
+    with (
+        (tree / name).open("r+b", buffering=0) as file,
+        mmap.mmap(file.fileno(), 0) as mapping,
+        (other / name).open("rb", buffering=0) as follower,
+    ):
+        yield file, mapping, follower
+
+
+def write_cell(rank, step, file, mapping, follower):
+    offset, data = cell(rank, step)
+    if step % 2:
+        os.pwrite(file.fileno(), data, offset)
+        os.fsync(file.fileno())
+    else:
+        # A system call stores the data, so that a page of a killed mount causes an error instead of SIGBUS.
+        with tempfile.TemporaryFile(dir=".", buffering=0) as source, memoryview(mapping)[offset : offset + CELL_BYTES] as view:
+            source.write(data)
+            os.preadv(source.fileno(), [view], 0)
+        mapping.flush()
+    if os.pread(follower.fileno(), CELL_BYTES, offset) != data:
+        # The kernel keeps serving its cached pages while its mount is dead.
+        raise OSError(f"an open descriptor of {follower.name} lacks the synced cell {rank}-{step}")
+
+
+def run_step(rank, step, tree, other, log, shared_files):
     name = f"{rank}-{step}"
-    publish(tree / f"checkpoints/new-{rank}", tree / "checkpoints" / name, checkpoint(name))
+    publish(tree / f"checkpoints/new-{rank}", tree / "checkpoints" / name, checkpoint(name), FIRST_USER + rank)
     expect(other / "checkpoints" / name, checkpoint(name))
     (tree / f"checkpoints/{rank}-{step - CHECKPOINTS_KEPT}").unlink(missing_ok=True)
 
     temporary = tree / f"results/{(step + 7) % DIRECTORIES}/new-{rank}"
-    publish(temporary, result_path(tree, rank, step), result(rank, step))
+    publish(temporary, result_path(tree, rank, step), result(rank, step), FIRST_USER + rank)
     expect(result_path(other, rank, step), result(rank, step))
     if step:
         earlier = random.Random(name).randrange(step)
@@ -93,7 +131,10 @@ def run_step(rank, step, tree, other, log):
         file.seek(0)
         require(file.read() == result(rank, step), f"the nameless file of {name} has wrong data")
 
-    with (tree / "shared.log").open("ab", buffering=0) as shared:
+    for file, mapping, follower in shared_files:
+        write_cell(rank, step, file, mapping, follower)
+
+    with (tree / "shared.log").open("a+b" if step % 2 else "ab", buffering=0) as shared:
         write_all(shared, f"{rank} {step}\n".encode())
     write_all(log, f"{rank} {step}\n".encode())
     os.fsync(log.fileno())
@@ -110,9 +151,10 @@ def run(rank, tree, other):
     step = 0
     while not Path("stop").exists():
         try:
-            with (tree / f"{rank}.log").open("ab", buffering=0) as log:
+            with (tree / f"{rank}.log").open("ab", buffering=0) as log, contextlib.ExitStack() as stack:
+                shared_files = [stack.enter_context(shared_file(name, tree, other)) for name in SHARED_FILES]
                 while not Path("stop").exists():
-                    run_step(rank, step, tree, other, log)
+                    run_step(rank, step, tree, other, log, shared_files)
                     print(step, flush=True)
                     step += 1
                     time.sleep(0.5)
@@ -134,10 +176,19 @@ def check_log(path, rank, steps):
     require(len(logged) >= steps, f"{path} has only {len(logged)} of the {steps} lines of rank {rank}")
 
 
+def check_cells(path, rank, steps):
+    stored = path.read_bytes()
+    for step in range(steps):
+        offset, data = cell(rank, step)
+        require(stored[offset : offset + CELL_BYTES] == data, f"{path} has lost the cell {rank}-{step}")
+
+
 def check_snapshot(tree, steps_by_rank):
     for rank, steps in enumerate(steps_by_rank):
         for step in range(steps):
             expect(result_path(tree, rank, step), result(rank, step))
+        for name in SHARED_FILES:
+            check_cells(tree / name, rank, steps)
         check_log(tree / "shared.log", rank, steps)
         check_log(tree / f"{rank}.log", rank, steps)
     checkpoints = list(tree.glob("checkpoints/[0-9]*"))

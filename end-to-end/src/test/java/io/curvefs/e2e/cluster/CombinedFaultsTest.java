@@ -13,6 +13,7 @@ import io.curvefs.e2e.fixture.Storage;
 import io.curvefs.runtime.io.DirectoryTrees;
 import java.io.IOException;
 import java.io.RandomAccessFile;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.LocalTime;
@@ -36,9 +37,9 @@ import tools.jackson.databind.json.JsonMapper;
 
 /**
  * Runs a job that verifies its data on three mounts with write-back and a shared cache. Meanwhile
- * one thread administers the five metaservers, and another one damages disks and kills processes.
- * The run lasts for the minutes of the property {@code curvefs.combined.minutes}, and until each
- * action has happened.
+ * one thread administers the five metaservers, and another one damages or rolls back disks and
+ * kills processes. The run lasts for the minutes of the property {@code curvefs.combined.minutes},
+ * and until each action has happened.
  */
 @Tag("long")
 @Timeout(4 * 3600)
@@ -53,6 +54,17 @@ class CombinedFaultsTest {
       find job job.snapshots -printf '%p %y %m %U %n %T@\\n' | sort
       find job job.snapshots -type f -print0 | xargs -0 -P 8 -n 20 md5sum | sort
       """;
+
+  /** A user who may own only one file. */
+  private static final int LIMITED_USER = 2000;
+
+  private static final String EXCEED_QUOTA =
+      """
+      touch first second; chown %1$d first
+      chown %1$d second 2>&1 || true
+      rm first second
+      """
+          .formatted(LIMITED_USER);
 
   private interface Action {
     void run(Random random) throws Exception;
@@ -74,6 +86,7 @@ class CombinedFaultsTest {
 
   private final AtomicReference<Throwable> failure = new AtomicReference<>();
   private CombinedJob job;
+  private int damageTurn;
   private int repairs;
   private int snapshotAttempts;
 
@@ -94,9 +107,11 @@ class CombinedFaultsTest {
     administration.put("take a snapshot", random -> snapshot());
     administration.put("take backups", random -> backUp());
     administration.put("replace a server", random -> replaceOldestServer());
+    administration.put("set quotas", this::setQuotas);
     Map<String, Action> faults = new LinkedHashMap<>();
     faults.put("kill a metaserver", random -> restart(random, server -> {}));
     faults.put("damage a disk", this::damageDisk);
+    faults.put("roll a disk back", random -> rollBackDisk());
     faults.put("kill a worker", this::killWorker);
     faults.put("kill a mount", this::killMount);
     faults.put("kill memcached and the store", random -> killCacheAndStore());
@@ -110,8 +125,8 @@ class CombinedFaultsTest {
     log("the job has finished the steps " + steps + ", and " + repairs + " disks were repaired");
     assertThat(repairs).as("repairs").isPositive();
     assertThat(memcached.counted("get_hits")).as("memcached hits").isPositive();
-    Path checkpoints = mounts.get(0).path("job/checkpoints");
-    Shell.run(Checkout.CURVEFS, "writeback", "wait", checkpoints, "--timeout", "5m").ok();
+    Path tree = mounts.get(0).path(CombinedJob.TREE);
+    Shell.run(Checkout.CURVEFS, "writeback", "wait", tree, "--timeout", "5m").ok();
     mounts.forEach(Mount::unmount);
     memcached.flush();
     String original = verify(cluster, steps);
@@ -219,6 +234,16 @@ class CombinedFaultsTest {
     untilOk("backup", () -> cluster.run(List.of("backup", file)));
   }
 
+  /** The first of these quotas makes the metaservers count the files by owner while they change. */
+  private void setQuotas(Random random) {
+    setQuota("--default-user", "--bytes=" + random.nextInt(1, 100) + "T");
+    setQuota("--user=" + LIMITED_USER, "--inodes=1");
+  }
+
+  private void setQuota(String owner, String limit) {
+    untilOk("quota set", () -> cluster.run(List.of("quota", "set", "train", owner, limit)));
+  }
+
   private void replaceOldestServer() {
     int oldest;
     synchronized (servers) {
@@ -256,12 +281,11 @@ class CombinedFaultsTest {
   private void damageDisk(Random random) throws IOException {
     int server;
     synchronized (servers) {
-      server = Collections.min(servers, Comparator.comparing(id -> damages.getOrDefault(id, 0)));
-      int turn = damages.values().stream().mapToInt(count -> count).sum();
-      if (damages.merge(server, 1, Integer::sum) > 3) {
+      server = leastDamagedServer();
+      if (!countDamage(server)) {
         return;
       }
-      switch (turn % 3) {
+      switch (damageTurn++ % 3) {
         case 0 -> restart(server, id -> flipBits(id, "log/\\d+\\.(log|sst)", random));
         case 1 -> flipBits(server, "\\d+/state/\\d+\\.sst", random);
         default -> restart(server, id -> DirectoryTrees.remove(groups(id).resolve("log")));
@@ -271,6 +295,43 @@ class CombinedFaultsTest {
     if (cluster.metaserver(server).log().contains("damaged")) {
       repairs++;
     }
+  }
+
+  /** Puts back an earlier copy of a server's data directory, which its peers must notice. */
+  private void rollBackDisk() throws IOException {
+    synchronized (servers) {
+      int server = leastDamagedServer();
+      if (!countDamage(server)) {
+        return;
+      }
+      Path disk = cluster.dataDirectory(server);
+      Path copy = cluster.directory().resolve("earlier-disk");
+      restart(server, id -> Shell.run("cp", "-a", disk, copy).ok());
+      // The peers learn of the server's later state within a second, which these steps outlast.
+      untilOk("cluster check", () -> cluster.members("check"));
+      job.awaitProgress();
+      job.awaitProgress();
+      restart(
+          server,
+          id -> {
+            DirectoryTrees.remove(disk);
+            Files.move(copy, disk);
+          });
+      Await.until(
+          "the rollback's detection",
+          COMMAND_MAX,
+          () -> cluster.metaserver(server).log().contains("has returned to an earlier state"));
+    }
+    untilOk("cluster check", () -> cluster.members("check"));
+  }
+
+  private int leastDamagedServer() {
+    return Collections.min(servers, Comparator.comparing(id -> damages.getOrDefault(id, 0)));
+  }
+
+  /** Returns whether the server would still repair another damage. */
+  private boolean countDamage(int server) {
+    return damages.merge(server, 1, Integer::sum) <= 3;
   }
 
   private Path groups(int server) {
@@ -320,7 +381,9 @@ class CombinedFaultsTest {
   /** Checks the file system through a new mount, and returns a description of its files. */
   private String verify(Cluster owner, List<Integer> steps) {
     owner.fsck("train").ok();
+    owner.run(List.of("quota", "check", "train")).ok();
     Mount mount = owner.mount("train");
+    assertThat(Shell.bash(mount.root(), EXCEED_QUOTA)).contains("Disk quota exceeded");
     job.check("verify", mount.path(CombinedJob.TREE), steps);
     snapshots.forEach(
         (name, before) -> job.check("snapshot", mount.path("job.snapshots/" + name), before));

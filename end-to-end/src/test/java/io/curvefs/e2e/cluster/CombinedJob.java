@@ -32,11 +32,14 @@ final class CombinedJob implements AutoCloseable {
     Shell.bash(
         mounts.get(0).root(),
         """
-        mkdir job; cd job; mkdir -p checkpoints scratch results/{0..23}
+        mkdir job; cd job; mkdir -p checkpoints journaled scratch results/{0..23}
+        truncate -s 1M cells journaled/cells
         python3 -c 'import sqlite3
         sqlite3.connect("steps.db").execute("create table steps (rank, step, unique (rank, step))")'
         """);
-    Shell.run(Checkout.CURVEFS, "writeback", "enable", mounts.get(0).path("job/checkpoints")).ok();
+    for (String journaled : List.of("job/checkpoints", "job/journaled")) {
+      Shell.run(Checkout.CURVEFS, "writeback", "enable", mounts.get(0).path(journaled)).ok();
+    }
     for (int rank = 0; rank < mounts.size(); rank++) {
       String tree = mounts.get(rank).path(TREE).toString();
       String other = mounts.get((rank + 1) % mounts.size()).path(TREE).toString();
