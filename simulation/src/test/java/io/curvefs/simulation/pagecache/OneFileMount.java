@@ -226,7 +226,7 @@ final class OneFileMount implements KernelRequests {
               new KernelWrite(use(writer.handle), id, offset, bytes.length, appends, store);
           return writer.isDirect
               ? cache.io().writeDirect(write, appends ? (long) file.cells() * CELL : offset)
-              : cache.io().writeBuffered(write, false);
+              : cache.io().writeBuffered(write, ByteBuffer.wrap(bytes), false);
         });
   }
 

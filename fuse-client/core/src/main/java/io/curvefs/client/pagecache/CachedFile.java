@@ -38,6 +38,7 @@ final class CachedFile {
   private final KernelFileState state;
 
   private final MappedWriteCommitter mappedWrites;
+  final RunningWrite runningWrite;
 
   /** The offsets of the direct writes that wait for their turn. */
   @GuardedBy("this")
@@ -70,6 +71,7 @@ final class CachedFile {
     this.resetting = scheduler.newSemaphore(1, true);
     this.state = new KernelFileState(pageBytes);
     this.scheduler = scheduler;
+    this.runningWrite = new RunningWrite(scheduler);
     this.mappedWrites =
         new MappedWriteCommitter(scheduler::nanoTime, scheduler.newSemaphore(1, true));
   }

@@ -74,6 +74,9 @@ sealed interface KernelAction {
     List<KernelAction> apply();
   }
 
+  /** Like {@link DropPages}, but lets that continue in the background after a {@link BriefWait}. */
+  record DropPagesBriefly(long from, long to) implements KernelAction {}
+
   /** Drops the pages from an offset on, but lets that continue in the background if it is slow. */
   record DropPagesShortly(long from) implements KernelAction {}
 }

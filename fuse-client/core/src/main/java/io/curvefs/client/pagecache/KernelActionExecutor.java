@@ -3,6 +3,7 @@ package io.curvefs.client.pagecache;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.pagecache.KernelAction.Attempt;
 import io.curvefs.client.pagecache.KernelAction.DropPages;
+import io.curvefs.client.pagecache.KernelAction.DropPagesBriefly;
 import io.curvefs.client.pagecache.KernelAction.DropPagesShortly;
 import io.curvefs.client.pagecache.KernelAction.FollowUp;
 import io.curvefs.client.pagecache.KernelAction.Idle;
@@ -97,7 +98,11 @@ final class KernelActionExecutor {
       } else if (action instanceof DropPages drop) {
         invalidating(file.inode, () -> kernel.dropPages(file.inode, drop.from(), drop.to()));
       } else if (action instanceof DropPagesShortly drop) {
-        dropShortly(file, drop.from());
+        Runnable then = () -> file.record(KernelFileState::onDropEnded);
+        var unused = tryDrop(file, drop.from(), Long.MAX_VALUE, SHORT_DROP_WAIT, then);
+      } else if (action instanceof DropPagesBriefly drop) {
+        return reportIfLate(
+            file.inode, tryDrop(file, drop.from(), drop.to(), BriefWait.MAX, () -> {}));
       } else if (action instanceof Idle idle) {
         kernel.runIdle(() -> performAll(idle.actions()));
       } else if (action instanceof Then then) {
@@ -145,18 +150,19 @@ final class KernelActionExecutor {
     return true;
   }
 
-  private void dropShortly(CachedFile file, long from) {
+  /** Drops pages on another thread, and returns whether that has ended in time. */
+  private boolean tryDrop(CachedFile file, long from, long to, Duration wait, Runnable then) {
     CompletableFuture<Boolean> dropped = new CompletableFuture<>();
     drops.runNow(
         () -> {
           try {
-            invalidating(file.inode, () -> kernel.dropPages(file.inode, from, Long.MAX_VALUE));
+            invalidating(file.inode, () -> kernel.dropPages(file.inode, from, to));
           } finally {
-            file.record(KernelFileState::onDropEnded);
+            then.run();
             dropped.complete(true);
           }
         });
-    scheduler.join(scheduler.completeOnTimeout(dropped, false, SHORT_DROP_WAIT));
+    return scheduler.join(scheduler.completeOnTimeout(dropped, false, wait));
   }
 
   private boolean startReset(CachedFile file) {
@@ -201,8 +207,13 @@ final class KernelActionExecutor {
     CachedFile file = openFiles.get(inode);
     if (file == null) {
       notification.run();
-    } else {
+      return;
+    }
+    file.record(KernelFileState::onInvalidationBegun);
+    try {
       file.mappedWrites().runInvalidation(notification);
+    } finally {
+      file.record(KernelFileState::onInvalidationEnded);
     }
   }
 

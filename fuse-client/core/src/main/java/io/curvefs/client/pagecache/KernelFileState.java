@@ -15,6 +15,7 @@ import static io.curvefs.client.pagecache.KernelAction.Step.UNLOCK;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.pagecache.KernelAction.Attempt;
 import io.curvefs.client.pagecache.KernelAction.DropPages;
+import io.curvefs.client.pagecache.KernelAction.DropPagesBriefly;
 import io.curvefs.client.pagecache.KernelAction.DropPagesShortly;
 import io.curvefs.client.pagecache.KernelAction.FollowUp;
 import io.curvefs.client.pagecache.KernelAction.Idle;
@@ -123,6 +124,12 @@ final class KernelFileState {
 
   /** The reads that have locked their pages but are not recorded yet, so that appends pass them. */
   private int waitingReads;
+
+  /** The notifications in progress that drop pages. */
+  private int invalidations;
+
+  /** Whether pages may have been dropped since the last buffered write ended. */
+  private boolean mayHaveDroppedPages;
 
   /** Null until the file is opened for writing, because no earlier read can overtake a write. */
   private @Nullable RecentPageReads reads;
@@ -234,7 +241,7 @@ final class KernelFileState {
       recordPages(UNKNOWN);
     }
     knowsPages = true;
-    return keepsPages ? NOTHING : List.of(EXPECT_INVALIDATION);
+    return keepsPages ? NOTHING : expectInvalidation();
   }
 
   boolean isShared() {
@@ -558,7 +565,7 @@ final class KernelFileState {
   void onRead(long request, long offset, long bytes) {
     recordPages(offset + bytes);
     if (reads != null) {
-      reads.add(request, offset, bytes);
+      reads.add(request, offset, bytes, mayHaveDroppedPages);
     }
   }
 
@@ -603,9 +610,27 @@ final class KernelFileState {
     if (at != write.offset()) {
       return List.of(START_DROP);
     }
-    boolean isOvertaken =
-        (reads != null && reads.haveOvertaken(write.id(), at, write.bytes())) || isResent;
-    return isOvertaken ? List.of(START_DROP, AWAIT_DROPS) : NOTHING;
+    // The write may hold the lock of its last page. An append has no later page to wait for.
+    long lastPage = write.appends() ? at : pageStart(at + write.bytes() - 1);
+    boolean mayBeReplaced = reads != null && reads.haveFollowedDrop(at, lastPage);
+    if ((reads != null && reads.haveOvertaken(write.id(), at, write.bytes())) || isResent) {
+      return List.of(START_DROP, AWAIT_DROPS);
+    }
+    return mayBeReplaced ? List.of(new DropPagesBriefly(at, lastPage)) : NOTHING;
+  }
+
+  /** The reply to a buffered write is about to be sent, before which the next one cannot begin. */
+  void onBufferedWriteEnded() {
+    mayHaveDroppedPages = invalidations > 0;
+  }
+
+  void onInvalidationBegun() {
+    invalidations++;
+    mayHaveDroppedPages = true;
+  }
+
+  void onInvalidationEnded() {
+    invalidations--;
   }
 
   /** An append has arrived that the kernel may cache before its commit has placed it. */
@@ -732,7 +757,13 @@ final class KernelFileState {
   private List<KernelAction> recordReply(Attributes now) {
     boolean changes = now.length() != length;
     recordLength(now);
-    return changes ? List.of(EXPECT_INVALIDATION) : NOTHING;
+    return changes ? expectInvalidation() : NOTHING;
+  }
+
+  /** An open drops the pages before its handle is used, so only other handles can be writing. */
+  private List<KernelAction> expectInvalidation() {
+    mayHaveDroppedPages |= isShared;
+    return List.of(EXPECT_INVALIDATION);
   }
 
   /** Records a length that the kernel has, or is about to get. */

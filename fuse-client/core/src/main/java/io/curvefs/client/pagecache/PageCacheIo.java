@@ -91,15 +91,29 @@ public final class PageCacheIo {
   }
 
   /** Serves a write through the page cache, and drops the file's pages if they may now be wrong. */
-  public Written writeBuffered(KernelWrite write, boolean isResent) throws IOException {
+  public Written writeBuffered(KernelWrite write, ByteBuffer src, boolean isResent)
+      throws IOException {
     CachedFile file = write.handle().file();
     file.record(state -> state.onBufferedWrite(write.offset() + write.bytes()));
-    if (write.appends()) {
-      file.record(state -> state.onBufferedAppend(write.offset()));
+    try {
+      if (write.appends()) {
+        file.record(state -> state.onBufferedAppend(write.offset()));
+      } else {
+        file.runningWrite.begin(write.offset(), src);
+      }
+      Written written = write(write);
+      executor.run(file, state -> state.onBufferedWriteStored(write, written.at(), isResent));
+      return written;
+    } finally {
+      file.runningWrite.end();
+      file.record(KernelFileState::onBufferedWriteEnded);
     }
-    Written written = write(write);
-    executor.run(file, state -> state.onBufferedWriteStored(write, written.at(), isResent));
-    return written;
+  }
+
+  /** Stores the pages of a mapping, which it may change first; see {@link RunningWrite}. */
+  public void writeBack(CachedHandle handle, long offset, ByteBuffer pages, IoAction store)
+      throws IOException {
+    handle.file().runningWrite.writeBack(offset, pages, store);
   }
 
   /** Records an append that the kernel may cache at this offset, before its commit places it. */

@@ -15,6 +15,10 @@ import java.util.List;
  * has been served. The kernel would then keep the old content, or zeros in place of appended data.
  * Requests are numbered in the order in which the kernel sends them, which reveals such a read. If
  * it is still running, it is repeated, because its readers would get the page before any drop.
+ *
+ * <p>A write of several pages can wait for the lock of a later page, so a read of an earlier one
+ * can even be sent before it. Any read that follows a drop since the previous write may be such a
+ * read.
  */
 final class RecentPageReads {
   /**
@@ -37,20 +41,21 @@ final class RecentPageReads {
     }
   }
 
-  private record PageRead(long request, long offset, long end) {
+  private record PageRead(long request, long offset, long end, boolean followsDrop) {
     PageRead merge(PageRead other) {
       return new PageRead(
           Math.max(request, other.request),
           Math.min(offset, other.offset),
-          Math.max(end, other.end));
+          Math.max(end, other.end),
+          followsDrop || other.followsDrop);
     }
   }
 
-  void add(long request, long offset, long bytes) {
+  void add(long request, long offset, long bytes, boolean followsDrop) {
     if (reads.size() == READS_MAX) {
       reads.addFirst(reads.removeFirst().merge(reads.removeFirst()));
     }
-    reads.addLast(new PageRead(request, offset, offset + bytes));
+    reads.addLast(new PageRead(request, offset, offset + bytes, followsDrop));
   }
 
   void begin(RunningRead read) {
@@ -60,6 +65,14 @@ final class RecentPageReads {
   /** Returns whether the read must be repeated. Its pages are locked, so once is enough. */
   boolean end(RunningRead read) {
     return running.remove(read) && read.lacksWrite;
+  }
+
+  /** Whether a read of this range has followed a drop. Call it before {@link #haveOvertaken}. */
+  boolean haveFollowedDrop(long offset, long end) {
+    return offset < end
+        && !reads.isEmpty()
+        && reads.stream()
+            .anyMatch(read -> read.followsDrop && read.offset < end && offset < read.end);
   }
 
   /**

@@ -282,7 +282,10 @@ public final class FileRequests {
     if (write.usesPageCache) {
       files.remoteChanges.beforeBufferedWrite(
           write.inode, write.offset, write.offset + src.remaining());
-      return cache.io().writeBuffered(request, vfs.state().currentRequest().isResent()).bytes();
+      return cache
+          .io()
+          .writeBuffered(request, src, vfs.state().currentRequest().isResent())
+          .bytes();
     }
     boolean isDirectHandle = open.saved != null && open.saved.isDirect();
     if (write.has(DIRECT) && !request.appends() && !isDirectHandle) {

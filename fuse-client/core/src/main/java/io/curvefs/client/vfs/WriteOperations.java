@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.IoAction;
 import io.curvefs.client.file.WriteKind;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -79,12 +80,13 @@ public final class WriteOperations {
     // The pages may be older than a lost session. SQLite maps its WAL index under a shared lock.
     locks.requireNoneLost(open.data.inode());
     locks.lmdb().beforeWrite(open.data, offset, src);
+    IoAction store = () -> open.write(offset, src, WriteKind.MAPPED);
     open.cached
         .mappedWrites()
         .serve(
             offset,
             isOnePage,
-            () -> open.write(offset, src, WriteKind.MAPPED),
+            () -> files.pageCache.io().writeBack(open.cached, offset, src, store),
             () -> flushPages(open));
   }
 
