@@ -297,13 +297,19 @@ class AccessTimesTest {
   }
 
   @Test
-  void without_opens_a_stat_counts_only_for_a_file_whose_pages_the_kernel_may_have() {
+  void without_opens_a_stat_counts_only_for_a_file_that_the_kernel_can_read_without_a_request() {
     ScriptedCluster.run(
         1,
         test -> {
           InodeId cached = file(test, "cached", DAY.minusSeconds(20));
           InodeId cold = file(test, "cold", OLD);
           InodeId idle = file(test, "idle", OLD);
+          InodeId empty = file(test, "empty", OLD);
+          for (InodeId file : List.of(cached, cold, idle)) {
+            test.observer
+                .namespace()
+                .setAttributes(SetAttributes.newBuilder().setInode(file.value()).setLength(1));
+          }
           Host reader =
               new Host(
                   test,
@@ -328,10 +334,12 @@ class AccessTimesTest {
           assertThat(storedDays(test, cached)).isEqualTo(1);
           reader.stat(cached);
           reader.stat(idle);
+          reader.stat(empty);
           test.pause(ARRIVAL);
 
           assertThat(storedDays(test, cached)).isZero();
           assertThat(storedDays(test, cold)).isZero();
+          assertThat(storedDays(test, empty)).as("the empty file").isZero();
           assertThat(storedDays(test, idle)).isEqualTo(40);
         });
   }

@@ -29,7 +29,8 @@ import org.slf4j.LoggerFactory;
  *
  * <p>The mount sees no reads from the page cache, from a mapping or by passthrough. A file
  * therefore counts as read while a program has it open for reading. A kernel that skips opens shows
- * only that it asks for attributes, so that counts for a file whose pages it may have.
+ * only that it asks for attributes, so that counts for a file whose pages it may have, and for an
+ * empty file, which it reads without a request.
  */
 public final class AccessTimeTracker implements HandoverParticipant, AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(AccessTimeTracker.class);
@@ -88,7 +89,7 @@ public final class AccessTimeTracker implements HandoverParticipant, AutoCloseab
   Attributes show(Attributes stored) {
     if (files.pageCache.kernel().skipsOpens()
         && stored.isRegular()
-        && files.pageCache.versions().mayHavePages(stored.id())) {
+        && (stored.length() == 0 || files.pageCache.versions().mayHavePages(stored.id()))) {
       onRead(stored.id());
     }
     long since = meta.fileSystem().getReadsTrackedSince();
