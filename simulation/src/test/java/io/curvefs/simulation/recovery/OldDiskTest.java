@@ -220,6 +220,30 @@ class OldDiskTest {
 
   @ParameterizedTest
   @ValueSource(ints = {1})
+  void a_mount_fails_in_an_era_from_before_it_was_mounted(int servers) {
+    run(
+        servers,
+        () -> {
+          restore(current.backUpToFile());
+          SimulatedMount earlier = mount();
+          assertWorks(earlier);
+          SimulatedCluster.Disks copy = current.cluster.copyDisks();
+          List<InodeId> lost = mkdirs(earlier, InodeId.ROOT, 8);
+          restore(current.backUpToFile());
+          SimulatedMount ann = mount();
+          assertWorks(ann);
+
+          startFrom(copy);
+          assertThat(mkdirs(mount(), InodeId.ROOT, 40)).containsAnyElementsOf(lost);
+
+          for (InodeId home : lost) {
+            assertThatThrownBy(() -> mkdirs(ann, home, 1)).hasMessageContaining(EARLIER_STATE);
+          }
+        });
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {1})
   void a_new_era_skips_the_session_ids_of_a_clock_that_was_ahead(int servers) {
     run(
         servers,

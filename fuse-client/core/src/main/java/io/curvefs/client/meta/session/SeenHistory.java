@@ -10,9 +10,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.HistoryPosition;
 import io.curvefs.slice.PendingWrites;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.Map;
-import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -71,8 +69,12 @@ final class SeenHistory {
   @GuardedBy("this")
   private final Map<Integer, StateRecord> savedPositions = new HashMap<>();
 
+  /**
+   * The date of the latest era that has one. Dates tell a new era from a former one, because the
+   * mount has not seen the eras before its start.
+   */
   @GuardedBy("this")
-  private final Set<Long> formerEras = new HashSet<>(Set.of(0L));
+  private long latestDate;
 
   /** The id of the file system in the first routing; 0 until then. */
   @GuardedBy("this")
@@ -94,6 +96,7 @@ final class SeenHistory {
     this.saved = state.inheritOrAdd(RecordKind.ERA);
     this.isLost = saved.get(IS_LOST) != 0;
     this.era = new Era(saved.get(RESTORED_MILLIS));
+    this.latestDate = era.isUndated() ? 0 : era.restoredMillis;
     for (StateRecord record : state.inherited(RecordKind.SEEN_POSITION)) {
       int group = (int) record.get(GROUP);
       savedPositions.put(group, record);
@@ -163,7 +166,7 @@ final class SeenHistory {
     if (row.getId() != fileSystem || restored == era.restoredMillis) {
       return true;
     }
-    if (formerEras.contains(restored)) {
+    if (restored <= latestDate) {
       return isLate;
     }
     if (!isLate || era.isUndated()) {
@@ -174,13 +177,13 @@ final class SeenHistory {
 
   @GuardedBy("this")
   private void begin(long restoredMillis) {
-    if (!era.isUndated()) {
-      formerEras.add(era.restoredMillis);
-    }
     savedPositions.values().forEach(StateRecord::remove);
     savedPositions.clear();
     saved.set(RESTORED_MILLIS, restoredMillis);
     era = new Era(restoredMillis);
+    if (!era.isUndated()) {
+      latestDate = restoredMillis;
+    }
     lastEarlierRequest = routingRequests;
   }
 
