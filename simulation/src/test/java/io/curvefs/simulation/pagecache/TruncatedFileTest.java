@@ -12,6 +12,7 @@ import io.curvefs.simulation.ScriptedCluster;
 import io.curvefs.simulation.SimulatedMount;
 import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
@@ -56,6 +57,30 @@ class TruncatedFileTest {
 
           assertThat(reader.sendfile(0, PAGE)).hasSize(100);
           assertThat(reader.isDirect).as("bypasses the page cache").isEqualTo(seconds > 0);
+        });
+  }
+
+  /** A reset has the file open for writing, so one that overlaps an execve(2) causes ETXTBSY. */
+  @Test
+  void an_open_that_has_waited_for_a_reset_starts_no_other() {
+    ScriptedHosts.run(
+        hosts -> {
+          Descriptor writer = hosts.fill(hosts.add(), 4);
+          ScriptedHosts.Host host = hosts.add();
+          hosts.openAndRead(host, hosts.file).close();
+          hosts.cluster.pause(Duration.ofMinutes(1));
+          writer.ftruncate(100);
+          List<CompletableFuture<Descriptor>> opens = new ArrayList<>();
+          for (int i = 0; i < 300; i++) {
+            opens.add(
+                hosts.cluster.start(
+                    host.mount().process(), () -> host.open(hosts.file, Flags.O_RDONLY)));
+            hosts.cluster.pause(Duration.ofNanos(20_000));
+          }
+          for (CompletableFuture<Descriptor> open : opens) {
+            assertThat(hosts.cluster.await(open).sendfile(0, PAGE)).hasSize(100);
+          }
+          assertThat(hosts.cluster.simulation.counters()).containsEntry("kernel.length-reset", 1L);
         });
   }
 

@@ -52,7 +52,14 @@ public final class PageCacheOpens {
     if (dropsPages) {
       kernel.runIdle(() -> executor.dropPages(now.id()));
     }
-    executor.run(file, state -> state.onOpen(now, found));
+    // Another open's reset may have lowered the length meanwhile. A second one would have the file
+    // open for writing just when that opener executes it.
+    executor.run(
+        file,
+        state -> {
+          long bytesMax = Math.min(found.bytesMax(), versions.versionsOf(now.id()).bytesMax());
+          return state.onOpen(now, new CachedVersions(found.length(), found.pages(), bytesMax));
+        });
     return new CacheValidity(hasLength, hasPages || dropsPages);
   }
 
