@@ -156,6 +156,7 @@ public final class CopyCommand implements Callable<Integer> {
           List.of("--overwrite", "--replace-newer", "--delete", "--dry-run"),
           "--check copies nothing: omit %s or --check");
     }
+    FilterArguments.requireSelection(include, exclude, options);
     ImportFilter filter = new ImportFilter(FilterArguments.translate(include, exclude, options));
     Path target = TreeDestination.resolve(destination).path();
     Path root = sourceDirectory(target);

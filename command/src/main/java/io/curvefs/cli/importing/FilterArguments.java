@@ -11,7 +11,14 @@ import java.util.regex.Matcher;
  * version reads those alike, so {@code --delete} never removes a file that the command left out.
  */
 public final class FilterArguments {
-  record Rule(boolean includes, String pattern) {}
+  /** A set that ends in a class such as {@code [:digit:]}, whose bracket would close the set. */
+  private static final String SET_WITH_CLASS = "(?s)\\[.*\\[:[a-z]+:]";
+
+  record Rule(boolean includes, String pattern) {
+    boolean excludesEverything() {
+      return !includes && pattern.matches("(\\.?/)?(\\*\\*/)?\\*+");
+    }
+  }
 
   private FilterArguments() {}
 
@@ -21,6 +28,27 @@ public final class FilterArguments {
    * @param options the names of all options, in the order of the command line
    */
   public static ImportTree translate(
+      List<String> include, List<String> exclude, List<String> options) {
+    return translate(rules(include, exclude, options));
+  }
+
+  /**
+   * Rejects an exclusion of everything that no inclusion follows, with which the filters of rsync
+   * usually end. The arguments are those of {@link #translate}.
+   */
+  public static void requireSelection(
+      List<String> include, List<String> exclude, List<String> options) {
+    List<Rule> rules = rules(include, exclude, options);
+    for (Rule rule : rules.subList(awsStart(rules), rules.size())) {
+      if (rule.excludesEverything()) {
+        throw new IllegalArgumentException(
+            "--exclude '%s' leaves out everything, because it overrides an earlier --include: omit it, since --include alone leaves out the rest"
+                .formatted(rule.pattern()));
+      }
+    }
+  }
+
+  private static List<Rule> rules(
       List<String> include, List<String> exclude, List<String> options) {
     Iterator<String> included = include.iterator();
     Iterator<String> excluded = exclude.iterator();
@@ -32,7 +60,7 @@ public final class FilterArguments {
         rules.add(new Rule(false, excluded.next()));
       }
     }
-    return translate(rules);
+    return rules;
   }
 
   /** Returns a request with only the filter set. The rules are in the order of the command line. */
@@ -41,6 +69,7 @@ public final class FilterArguments {
     boolean isAws = awsStart > 0;
     ImportTree.Builder filter = ImportTree.newBuilder();
     for (Rule rule : rules.subList(awsStart, rules.size())) {
+      requireSupported(rule.pattern());
       for (String expansion : BraceExpansion.expand(rule.pattern())) {
         String pattern = isAws ? fromAws(expansion) : expansion;
         if (rule.includes()) {
@@ -53,12 +82,29 @@ public final class FilterArguments {
     return filter.build();
   }
 
+  /** Rejects the syntax of gitignore that a filter would read as plain characters. */
+  private static void requireSupported(String pattern) {
+    if (pattern.startsWith("!")) {
+      throw new IllegalArgumentException(
+          "the negation in '%s' is not supported: use --exclude '*' followed by --include and --exclude, or write '\\!' for the character"
+              .formatted(pattern));
+    }
+    if (BraceExpansion.TOKEN
+        .matcher(pattern)
+        .results()
+        .anyMatch(token -> token.group().matches(SET_WITH_CLASS))) {
+      throw new IllegalArgumentException(
+          "the character class in '%s' is not supported: use a range, such as '[0-9]'"
+              .formatted(pattern));
+    }
+  }
+
   /** Returns the index after an exclusion of everything that an inclusion follows, or 0. */
   private static int awsStart(List<Rule> rules) {
     boolean includesLater = false;
     for (int at = rules.size() - 1; at >= 0; at--) {
       Rule rule = rules.get(at);
-      if (includesLater && !rule.includes() && rule.pattern().matches("(\\.?/)?(\\*\\*/)?\\*+")) {
+      if (includesLater && rule.excludesEverything()) {
         return at + 1;
       }
       includesLater |= rule.includes();

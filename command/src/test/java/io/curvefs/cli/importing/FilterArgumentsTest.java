@@ -34,6 +34,7 @@ class FilterArgumentsTest {
         "-* +train/*.jpg +README | train/cat/1.jpg README | x/train/1.jpg d/README",
         "-** +*/x +a[*]$         | d/x d/e/x a*$ | x dx",
         "-* +*.jpg -t/* +t/k*    | a.jpg t/keep | t/a.jpg",
+        "+\\!a +\\[[:a:]] +[:b:] | !a [a] b | a",
         "+a -* +b/               | b/c | a"
       })
   void rules_select_paths(String rules, String selected, String others) {
@@ -50,6 +51,12 @@ class FilterArgumentsTest {
   @ValueSource(strings = {"-*", "+a -*", "-* +a -*"})
   void a_final_exclusion_of_everything_selects_nothing(String rules) {
     assertThat(new ImportFilter(translate(rules)).accepts("a")).isFalse();
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"-[[:digit:]]*", "+a[_[:upper:]]", "-*.tmp -!keep.tmp"})
+  void syntax_of_gitignore_that_would_match_other_names_is_rejected(String rules) {
+    assertThatThrownBy(() -> translate(rules)).hasMessageContaining("not supported");
   }
 
   @ParameterizedTest
