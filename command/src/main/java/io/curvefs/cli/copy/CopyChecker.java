@@ -63,6 +63,7 @@ final class CopyChecker {
   private final OrderedTasks<Comparison> comparisons;
   private final byte[] buffer = new byte[CopyStreamWriter.SEGMENT_BYTES_MAX];
   private final Map<String, String> listed = new LinkedHashMap<>();
+  private final SeparatedLinks separated = new SeparatedLinks();
   private long unlisted;
   private long entries;
   private long bytes;
@@ -234,6 +235,12 @@ final class CopyChecker {
       String difference = compareAttributes(expected(entry.getInode(), inode, copy), inode);
       if (difference.isEmpty()) {
         difference = compareXattrs(entry, xattrs);
+      }
+      // An archive has no link counts, and may repeat a name.
+      if (difference.isEmpty()
+          && source instanceof DirectorySource
+          && separated.sharesCopy(entry, inode, copy)) {
+        difference = "only the copy is a hard link of another file";
       }
       if (difference.isEmpty() && data != null) {
         try (SeekableByteChannel file = NoAtimeChannel.open(copy, true)) {

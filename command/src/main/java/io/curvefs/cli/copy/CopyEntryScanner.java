@@ -202,11 +202,12 @@ final class CopyEntryScanner implements Closeable {
     }
   }
 
-  /** Whether the copy of a link would replace the very file that it leads to. */
+  /** Whether the copy of a link would replace the very file or directory that it leads to. */
   private static boolean leadsTo(Path link, Path copy) throws IOException {
-    return Files.isRegularFile(copy, LinkOption.NOFOLLOW_LINKS)
+    return (Files.isRegularFile(copy, LinkOption.NOFOLLOW_LINKS)
+            || Files.isDirectory(copy, LinkOption.NOFOLLOW_LINKS))
         && Files.exists(link)
-        && link.toRealPath().equals(copy);
+        && PathLocations.isWithin(link.toRealPath(), copy);
   }
 
   private static Found failed(CopyEntry.Builder entry, Path path, IOException failure) {

@@ -15,14 +15,16 @@ import java.io.IOException;
  */
 record CopyPreview(ReplacementRule rule, boolean removesExtras, CopyReport report) {
   void run(CopyEntryScanner scanner) throws IOException {
+    SeparatedLinks separated = new SeparatedLinks();
     for (var found = scanner.next(); found != null; found = scanner.next()) {
       if (!CopyAclPolicy.isRoot(found.entry()) || !found.entry().getProblem().isEmpty()) {
-        preview(found, scanner);
+        preview(found, scanner, separated);
       }
     }
   }
 
-  private void preview(CopyEntryScanner.Found found, CopyEntryScanner scanner) {
+  private void preview(
+      CopyEntryScanner.Found found, CopyEntryScanner scanner, SeparatedLinks separated) {
     CopyEntry entry = found.entry();
     String path = FileNameCodec.of(entry.getPath());
     Inode source = entry.getInode();
@@ -46,7 +48,9 @@ record CopyPreview(ReplacementRule rule, boolean removesExtras, CopyReport repor
               ? DirectorySource.isUnchanged(
                   new LocalXattrs(found.path()).addTo(entry), existing, found.copy(), scanner)
               : CopyRules.isUnchanged(source, existing);
-      if (rule == ReplacementRule.ALL || !isUnchanged) {
+      if (rule == ReplacementRule.ALL
+          || !isUnchanged
+          || separated.sharesCopy(entry, existing, found.copy())) {
         report.wouldCopy("update", path, entry);
       } else {
         report.unchanged(1);

@@ -24,15 +24,20 @@ final class DirectorySource implements CopySource {
   private static final int SMALL_FILE_BYTES = CopyStreamWriter.SEGMENT_BYTES_MAX;
   private static final int READ_AHEAD_ENTRIES = 64;
 
-  /** An entry, with its data if it is a small file. */
+  /** An entry, with the copy that makes it unchanged, or with its data if it is a small file. */
   @SuppressWarnings("ArrayRecordComponent") // never compared or shared
-  private record Prepared(CopyEntry entry, Path path, byte @Nullable [] data) {}
+  private record Prepared(
+      CopyEntry entry,
+      CopyEntryScanner.Found found,
+      @Nullable Inode kept,
+      byte @Nullable [] data) {}
 
   private final CopyEntryScanner scanner;
   private final ReplacementRule rule;
   private final boolean readsData;
   private final WorkerPool readers;
   private final Deque<CompletableFuture<Prepared>> ahead = new ArrayDeque<>();
+  private final SeparatedLinks separated = new SeparatedLinks();
   private byte @Nullable [] smallFile;
   private @Nullable LocalFileReader largeFile;
 
@@ -68,15 +73,20 @@ final class DirectorySource implements CopySource {
       return null;
     }
     Prepared next = readers.await(ahead.remove());
+    CopyEntry entry = next.entry();
+    // In the order of the entries, because the mount keeps a file for the first that it matches.
+    if (separated.sharesCopy(entry, next.kept(), next.found().copy())) {
+      entry = entry.toBuilder().setUnchanged(false).build();
+    }
     smallFile = next.data();
-    if (smallFile != null || !CopyStreamWriter.hasData(next.entry())) {
-      return next.entry();
+    if (smallFile != null || !CopyStreamWriter.hasData(entry)) {
+      return entry;
     }
     try {
-      largeFile = new LocalFileReader(next.path(), next.entry().getInode());
-      return next.entry().toBuilder().setSparse(largeFile.skipHoles()).build();
+      largeFile = new LocalFileReader(next.found().path(), entry.getInode());
+      return entry.toBuilder().setSparse(largeFile.skipHoles()).build();
     } catch (UnreadableFileException e) {
-      return next.entry().toBuilder().setProblem(NioExceptionMessages.reason(e)).build();
+      return entry.toBuilder().setProblem(NioExceptionMessages.reason(e)).build();
     }
   }
 
@@ -85,24 +95,24 @@ final class DirectorySource implements CopySource {
     Inode existing = rule == ReplacementRule.ALL ? null : found.existing();
     if (existing != null && rule.keepsAsNewer(entry.getInode(), existing)) {
       return new Prepared(
-          entry.toBuilder().setProblem(ReplacementRule.NEWER).build(), found.path(), null);
+          entry.toBuilder().setProblem(ReplacementRule.NEWER).build(), found, null, null);
     }
     if (CopyStreamWriter.hasData(entry)
         && (!readsData
             || (existing != null && isUnchanged(entry, existing, found.copy(), scanner)))) {
-      entry = entry.toBuilder().setUnchanged(true).build();
+      return new Prepared(entry.toBuilder().setUnchanged(true).build(), found, existing, null);
     }
     if (!CopyStreamWriter.hasData(entry) || entry.getInode().getLength() > SMALL_FILE_BYTES) {
-      return new Prepared(entry, found.path(), null);
+      return new Prepared(entry, found, null, null);
     }
     byte[] data = new byte[(int) entry.getInode().getLength()];
     try (LocalFileReader file = new LocalFileReader(found.path(), entry.getInode())) {
       file.read(data);
       file.read(data); // reaches the end, and so detects a change
-      return new Prepared(entry, found.path(), data);
+      return new Prepared(entry, found, null, data);
     } catch (IOException e) {
       return new Prepared(
-          entry.toBuilder().setProblem(NioExceptionMessages.reason(e)).build(), found.path(), null);
+          entry.toBuilder().setProblem(NioExceptionMessages.reason(e)).build(), found, null, null);
     }
   }
 

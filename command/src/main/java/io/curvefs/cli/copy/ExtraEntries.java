@@ -174,7 +174,8 @@ final class ExtraEntries {
   /** A directory that has already been moved is often replaced by a link to its only copy. */
   private boolean sourceLinksInto(Path path) throws IOException {
     Path link = source.resolve(path);
-    return Files.exists(link) && link.toRealPath().startsWith(destination.resolve(path));
+    return Files.exists(link)
+        && PathLocations.isWithin(link.toRealPath(), destination.resolve(path));
   }
 
   private boolean sourceLacks(Path path, boolean isDirectory) throws IOException {

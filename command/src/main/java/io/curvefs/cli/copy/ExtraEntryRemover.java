@@ -1,11 +1,9 @@
 package io.curvefs.cli.copy;
 
-import com.google.protobuf.ByteString;
 import io.curvefs.cli.local.FileStatus;
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.importing.ImportFilter;
-import io.curvefs.client.vfs.ControlXattrs;
 import java.io.IOException;
 import java.nio.file.DirectoryNotEmptyException;
 import java.nio.file.DirectoryStream;
@@ -13,7 +11,6 @@ import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Removes the {@link ExtraEntries} of a destination for {@code --delete}, or lists them for a dry
@@ -61,23 +58,13 @@ final class ExtraEntryRemover implements ExtraEntries.Visitor {
     new ExtraEntries(source, destination, filter, this).walk(comparison.extra());
   }
 
-  /** The two trees may be reached through different mounts of one file system. */
   private void requireSeparate(Path destination) throws IOException {
-    Path from = location(source);
-    Path to = from == null ? null : location(destination);
-    if (source.startsWith(destination) || (from != null && to != null && from.startsWith(to))) {
+    if (PathLocations.isWithin(source, destination)) {
       throw refusal("is inside the destination", "move it out first");
     }
-    if (from != null && to != null && to.startsWith(from)) {
+    if (PathLocations.isWithin(destination, source)) {
       throw refusal("contains the destination", "choose a destination outside the source");
     }
-  }
-
-  /** Returns a directory's file system followed by its path there; null outside CurveFS. */
-  private static @Nullable Path location(Path directory) throws IOException {
-    ByteString value =
-        new LocalXattrs(directory).get(ByteString.copyFromUtf8(ControlXattrs.LOCATION));
-    return value == null ? null : FileNameCodec.path("/" + FileNameCodec.of(value));
   }
 
   @Override
