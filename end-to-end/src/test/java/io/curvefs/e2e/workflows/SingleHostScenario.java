@@ -13,6 +13,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
 import tools.jackson.databind.json.JsonMapper;
 
@@ -128,7 +129,9 @@ final class SingleHostScenario implements AutoCloseable {
 
   private Runnable killLeader() {
     Await.until("all replicas", Testbed.PHASE_MAX, () -> cluster.members().exit() == 0);
-    int leader = dataLeader();
+    AtomicInteger found = new AtomicInteger();
+    Await.until("a leader", Testbed.PHASE_MAX, () -> found.updateAndGet(none -> dataLeader()) != 0);
+    int leader = found.get();
     cluster.metaserver(leader).kill();
     return () -> {
       Await.until(
