@@ -329,7 +329,6 @@ final class KernelInode {
       long at = offset + count;
       int part = partOfPage(at, bytes.length - count);
       last = lockPage(at / PAGE);
-      await(() -> !inWriteBack.contains(at / PAGE));
       System.arraycopy(bytes, count, last.bytes, (int) (at % PAGE), part);
       last.isUpToDate |= part == PAGE;
       if (last.isUpToDate) {
@@ -341,6 +340,10 @@ final class KernelInode {
     boolean holdsLast = !last.isUpToDate;
     if (count < bytes.length) {
       file.onWriteSplit();
+    }
+    for (int i = 0; i < written.size(); i++) { // fuse_send_write_pages
+      long index = offset / PAGE + i;
+      await(() -> !inWriteBack.contains(index));
     }
     try {
       kernel.requests().write(id, file, offset, Arrays.copyOf(bytes, count));

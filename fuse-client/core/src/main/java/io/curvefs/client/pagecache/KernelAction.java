@@ -74,8 +74,12 @@ sealed interface KernelAction {
     List<KernelAction> apply();
   }
 
-  /** Like {@link DropPages}, but lets that continue in the background after a {@link BriefWait}. */
-  record DropPagesBriefly(long from, long to) implements KernelAction {}
+  /**
+   * Like {@link DropPages}, but lets that continue in the background after a {@link BriefWait}.
+   *
+   * @param mayHoldLock whether the request itself may block the drop, and so waits even less
+   */
+  record DropPagesBriefly(long from, long to, boolean mayHoldLock) implements KernelAction {}
 
   /** Drops the pages from an offset on, but lets that continue in the background if it is slow. */
   record DropPagesShortly(long from) implements KernelAction {}

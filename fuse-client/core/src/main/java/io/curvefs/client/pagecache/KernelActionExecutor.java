@@ -101,8 +101,9 @@ final class KernelActionExecutor {
         Runnable then = () -> file.record(KernelFileState::onDropEnded);
         var unused = tryDrop(file, drop.from(), Long.MAX_VALUE, SHORT_DROP_WAIT, then);
       } else if (action instanceof DropPagesBriefly drop) {
-        return reportIfLate(
-            file.inode, tryDrop(file, drop.from(), drop.to(), BriefWait.MAX, () -> {}));
+        Duration wait = drop.mayHoldLock() ? SHORT_DROP_WAIT : BriefWait.MAX;
+        boolean hasEnded = tryDrop(file, drop.from(), drop.to(), wait, () -> {});
+        return drop.mayHoldLock() ? hasEnded : reportIfLate(file.inode, hasEnded);
       } else if (action instanceof Idle idle) {
         kernel.runIdle(() -> performAll(idle.actions()));
       } else if (action instanceof Then then) {

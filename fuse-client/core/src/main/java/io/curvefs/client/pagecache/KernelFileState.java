@@ -128,8 +128,13 @@ final class KernelFileState {
   /** The notifications in progress that drop pages. */
   private int invalidations;
 
+  /** The number of drops that have begun, including those that the kernel makes after a reply. */
+  private long drops;
+
   /** Whether pages may have been dropped since the last buffered write ended. */
   private boolean mayHaveDroppedPages;
+
+  private boolean hasWrittenBack;
 
   /** Null until the file is opened for writing, because no earlier read can overtake a write. */
   private @Nullable RecentPageReads reads;
@@ -565,7 +570,7 @@ final class KernelFileState {
   void onRead(long request, long offset, long bytes) {
     recordPages(offset + bytes);
     if (reads != null) {
-      reads.add(request, offset, bytes, mayHaveDroppedPages);
+      reads.add(request, offset, bytes, mayHaveDroppedPages ? drops : 0);
     }
   }
 
@@ -610,13 +615,39 @@ final class KernelFileState {
     if (at != write.offset()) {
       return List.of(START_DROP);
     }
-    // The write may hold the lock of its last page. An append has no later page to wait for.
-    long lastPage = write.appends() ? at : pageStart(at + write.bytes() - 1);
-    boolean mayBeReplaced = reads != null && reads.haveFollowedDrop(at, lastPage);
+    List<KernelAction> otherwise =
+        write.appends() ? NOTHING : dropRefetched(at, at + write.bytes());
     if ((reads != null && reads.haveOvertaken(write.id(), at, write.bytes())) || isResent) {
       return List.of(START_DROP, AWAIT_DROPS);
     }
-    return mayBeReplaced ? List.of(new DropPagesBriefly(at, lastPage)) : NOTHING;
+    return otherwise;
+  }
+
+  /**
+   * Drops the pages that may have been fetched again while a write was waiting in the kernel. After
+   * it has filled its last page, it waits only for the write-back of mapped pages. It has that page
+   * locked if it fills only a part, and a further drop has followed the read.
+   */
+  private List<KernelAction> dropRefetched(long begin, long end) {
+    if (reads == null || !mayHaveDroppedPages) {
+      return NOTHING;
+    }
+    long lastPage = pageStart(end - 1);
+    List<KernelAction> actions = new ArrayList<>();
+    if (reads.followedDrop(begin, lastPage) > 0) {
+      actions.add(new DropPagesBriefly(begin, lastPage, false));
+    }
+    long followed = hasWrittenBack ? reads.followedDrop(lastPage, end) : 0;
+    if (followed > 0) {
+      boolean isPartial = begin > lastPage || end < lastPage + pageBytes;
+      actions.add(new DropPagesBriefly(lastPage, end, isPartial && followed < drops));
+    }
+    return actions;
+  }
+
+  /** The kernel writes back pages of a mapping. */
+  void onWriteBack() {
+    hasWrittenBack = true;
   }
 
   /** The reply to a buffered write is about to be sent, before which the next one cannot begin. */
@@ -626,6 +657,7 @@ final class KernelFileState {
 
   void onInvalidationBegun() {
     invalidations++;
+    drops++;
     mayHaveDroppedPages = true;
   }
 
@@ -762,6 +794,7 @@ final class KernelFileState {
 
   /** An open drops the pages before its handle is used, so only other handles can be writing. */
   private List<KernelAction> expectInvalidation() {
+    drops++;
     mayHaveDroppedPages |= isShared;
     return List.of(EXPECT_INVALIDATION);
   }

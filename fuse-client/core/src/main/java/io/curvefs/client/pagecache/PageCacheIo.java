@@ -113,6 +113,7 @@ public final class PageCacheIo {
   /** Stores the pages of a mapping, which it may change first; see {@link RunningWrite}. */
   public void writeBack(CachedHandle handle, long offset, ByteBuffer pages, IoAction store)
       throws IOException {
+    handle.file().record(KernelFileState::onWriteBack);
     handle.file().runningWrite.writeBack(offset, pages, store);
   }
 

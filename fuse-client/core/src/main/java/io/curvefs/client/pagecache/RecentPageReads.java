@@ -16,9 +16,8 @@ import java.util.List;
  * Requests are numbered in the order in which the kernel sends them, which reveals such a read. If
  * it is still running, it is repeated, because its readers would get the page before any drop.
  *
- * <p>A write of several pages can wait for the lock of a later page, so a read of an earlier one
- * can even be sent before it. Any read that follows a drop since the previous write may be such a
- * read.
+ * <p>A write can wait for the lock of a later page, or for the write-back of any, so such a read
+ * can even be sent before it. Any read that follows a drop since the previous write may be one.
  */
 final class RecentPageReads {
   /**
@@ -41,21 +40,21 @@ final class RecentPageReads {
     }
   }
 
-  private record PageRead(long request, long offset, long end, boolean followsDrop) {
+  private record PageRead(long request, long offset, long end, long followedDrop) {
     PageRead merge(PageRead other) {
       return new PageRead(
           Math.max(request, other.request),
           Math.min(offset, other.offset),
           Math.max(end, other.end),
-          followsDrop || other.followsDrop);
+          Math.max(followedDrop, other.followedDrop));
     }
   }
 
-  void add(long request, long offset, long bytes, boolean followsDrop) {
+  void add(long request, long offset, long bytes, long followedDrop) {
     if (reads.size() == READS_MAX) {
       reads.addFirst(reads.removeFirst().merge(reads.removeFirst()));
     }
-    reads.addLast(new PageRead(request, offset, offset + bytes, followsDrop));
+    reads.addLast(new PageRead(request, offset, offset + bytes, followedDrop));
   }
 
   void begin(RunningRead read) {
@@ -67,12 +66,16 @@ final class RecentPageReads {
     return running.remove(read) && read.lacksWrite;
   }
 
-  /** Whether a read of this range has followed a drop. Call it before {@link #haveOvertaken}. */
-  boolean haveFollowedDrop(long offset, long end) {
-    return offset < end
-        && !reads.isEmpty()
-        && reads.stream()
-            .anyMatch(read -> read.followsDrop && read.offset < end && offset < read.end);
+  /**
+   * Returns the number of the latest drop that a read of this range has followed, or 0. Call it
+   * before {@link #haveOvertaken}.
+   */
+  long followedDrop(long offset, long end) {
+    return reads.stream()
+        .filter(read -> Math.max(read.offset, offset) < Math.min(read.end, end))
+        .mapToLong(PageRead::followedDrop)
+        .max()
+        .orElse(0);
   }
 
   /**

@@ -15,9 +15,9 @@ class RecentPageReadsTest {
   @ParameterizedTest
   @ValueSource(longs = {0, WRITE + 2})
   void an_overtaking_read_is_found_behind_any_number_of_other_reads(long firstOther) {
-    reads.add(WRITE + 1, 0, PAGE, false);
+    reads.add(WRITE + 1, 0, PAGE, 0);
     for (int i = 0; i < 10_000; i++) {
-      reads.add(firstOther + i, PAGE, PAGE, false);
+      reads.add(firstOther + i, PAGE, PAGE, 0);
     }
     assertThat(reads.haveOvertaken(WRITE, 10, 10)).isTrue();
   }
@@ -25,10 +25,10 @@ class RecentPageReadsTest {
   @Test
   void earlier_reads_and_reads_of_other_pages_do_not_count() {
     for (int i = 0; i < 10_000; i++) {
-      reads.add(i, PAGE, PAGE, false);
+      reads.add(i, PAGE, PAGE, 0);
     }
-    reads.add(WRITE + 1, 0, PAGE, false);
-    reads.add(WRITE + 2, 2 * PAGE, PAGE, false);
+    reads.add(WRITE + 1, 0, PAGE, 0);
+    reads.add(WRITE + 2, 2 * PAGE, PAGE, 0);
     assertThat(reads.haveOvertaken(WRITE, PAGE, PAGE)).isFalse();
   }
 }
