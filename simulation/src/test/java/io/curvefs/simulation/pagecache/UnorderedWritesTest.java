@@ -8,6 +8,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIOException;
 
 import io.curvefs.client.pagecache.PageCacheContract.Flags;
+import io.curvefs.proto.ReadRequest;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.simulation.SimulatedBucket;
 import io.curvefs.simulation.pagecache.ScriptedHosts.Host;
@@ -17,6 +18,7 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -114,6 +116,45 @@ class UnorderedWritesTest {
             hosts.cluster.await(sync);
           }
           assertBothChanges(elementBytes, pages * PAGE, one, other);
+        });
+  }
+
+  @Test
+  void a_search_for_conflicts_that_a_mark_has_overtaken_drops_no_synced_data() {
+    run(
+        hosts -> {
+          Writer one = new Writer(hosts, Storage.WRITE_BACK);
+          ScriptedHosts.writeAndSync(one.file, 0, one.data); // the journal's claim needs the bucket
+          Descriptor log = one.host.open(hosts.file, Flags.O_WRONLY_APPEND);
+          Descriptor other = hosts.add().open(hosts.file, Flags.O_RDWR);
+          hosts.settle();
+          ScriptedHosts.writeAndSync(other, 100, filled(3, 10));
+          CompletableFuture<Void> uploads = hosts.cluster.bucket().stallPutsOf(one.process());
+          one.file.pwrite(0, filled(2, BYTES));
+          log.pwrite(0, filled(4, 10)); // the earlier write is now journaled, but not marked
+          hosts.settle();
+
+          CompletableFuture<Void> search = new CompletableFuture<>();
+          AtomicBoolean isHeld = new AtomicBoolean();
+          one.host
+              .mount()
+              .traffic()
+              .holdResponses(
+                  request ->
+                      request instanceof ReadRequest read
+                          && read.hasGetChunks()
+                          && !isHeld.getAndSet(true),
+                  search);
+          ScriptedHosts.writeAndSync(other, BYTES, filled(3, 10));
+          var unused = hosts.cluster.start(one.process(), one.file::fstat);
+          hosts.cluster.until("the search has begun", isHeld::get);
+          hosts.cluster.pause(Duration.ofMillis(100));
+          one.file.fsync();
+          search.complete(null);
+          hosts.settle();
+          uploads.complete(null);
+
+          assertThat(Arrays.mismatch(other.pread(0, BYTES), filled(2, BYTES))).isEqualTo(-1);
         });
   }
 
