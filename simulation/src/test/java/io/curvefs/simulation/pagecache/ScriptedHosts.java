@@ -3,6 +3,7 @@ package io.curvefs.simulation.pagecache;
 import static io.curvefs.simulation.pagecache.KernelInode.PAGE;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.ServedData;
 import io.curvefs.client.meta.MetaOptions;
@@ -24,6 +25,7 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
@@ -150,6 +152,11 @@ final class ScriptedHosts {
     SimulatedMount next = cluster.mount(cluster.simulation.newProcess("host" + ++hosts), true);
     cluster.await(cluster.start(next.process(), () -> DataMount.withJournal(next, disk)));
     cluster.until("the journal is empty", disk::isDrained);
+  }
+
+  /** Returns the data of the file, which must be open on the host. */
+  FileIo dataOf(Host host) {
+    return Objects.requireNonNull(dataMounts.get(host.mount).data().find(file));
   }
 
   void forgetServedData(Host host) throws IOException {

@@ -7,6 +7,7 @@ import static io.curvefs.simulation.pagecache.ScriptedHosts.writeAndSync;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIOException;
 
+import io.curvefs.client.file.FileIo;
 import io.curvefs.client.pagecache.PageCacheContract.Flags;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.runtime.simulation.SimulatedProcess;
@@ -119,19 +120,20 @@ class UnorderedWritesTest {
         });
   }
 
-  @Test
-  void a_search_for_conflicts_that_a_mark_has_overtaken_drops_no_synced_data() {
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void a_search_for_conflicts_that_a_mark_has_overtaken_drops_no_synced_data(boolean wasLate) {
     run(
         hosts -> {
           Writer one = new Writer(hosts, Storage.WRITE_BACK);
           ScriptedHosts.writeAndSync(one.file, 0, one.data); // the journal's claim needs the bucket
-          Descriptor log = one.host.open(hosts.file, Flags.O_WRONLY_APPEND);
           Descriptor other = hosts.add().open(hosts.file, Flags.O_RDWR);
           hosts.settle();
           ScriptedHosts.writeAndSync(other, 100, filled(3, 10));
           CompletableFuture<Void> uploads = hosts.cluster.bucket().stallPutsOf(one.process());
           one.file.pwrite(0, filled(2, BYTES));
-          log.pwrite(0, filled(4, 10)); // the earlier write is now journaled, but not marked
+          FileIo data = hosts.dataOf(one.host);
+          data.makeDurable(); // journaled, but not marked
           hosts.settle();
 
           CompletableFuture<Void> search = new CompletableFuture<>();
@@ -145,6 +147,8 @@ class UnorderedWritesTest {
                           && read.hasGetChunks()
                           && !isHeld.getAndSet(true),
                   search);
+          // The writer is dead as the search begins, and another program then continues the file.
+          data.setWriters(hasLostSession -> wasLate && !isHeld.get());
           ScriptedHosts.writeAndSync(other, BYTES, filled(3, 10));
           var unused = hosts.cluster.start(one.process(), one.file::fstat);
           hosts.cluster.until("the search has begun", isHeld::get);

@@ -39,6 +39,9 @@ public final class JournaledWrites {
   private final SentMarks marks = new SentMarks();
   final FileJournal journal;
 
+  @GuardedBy("lock")
+  private long marksSet;
+
   /**
    * The result of an append to the journal.
    *
@@ -284,10 +287,18 @@ public final class JournaledWrites {
         .toList();
   }
 
+  /** Returns how many marks this instance has set. */
+  public long marksSet() {
+    synchronized (lock) {
+      return marksSet;
+    }
+  }
+
   public void marked(PendingBlock last, Attributes after) {
     synchronized (lock) {
       JournalPosition at = last.position();
       marks.add(at.writer(), at.sequence(), after);
+      marksSet++;
       List<PendingBlock> covered = notFinalUpTo(last);
       if (after.pending().stream()
           .anyMatch(
@@ -380,10 +391,16 @@ public final class JournaledWrites {
    * Removes from the journaled blocks the data that other mounts' later changes supersede, and
    * returns whether there was any. If unacknowledged data is discarded, the file's open handles
    * fail from then on.
+   *
+   * @param marksBefore {@link #marksSet} from before the changes were read. A later mark may have
+   *     acknowledged the abandoned blocks, so they are then left to the next comparison
    */
   @CanIgnoreReturnValue
-  public boolean yieldTo(LaterChanges changes) {
+  public boolean yieldTo(LaterChanges changes, long marksBefore) {
     synchronized (lock) {
+      if (!changes.abandoned().isEmpty() && marksSet != marksBefore) {
+        return false;
+      }
       boolean hasCut = conflicts.cut(changes, pending.journaledPrefix());
       if (conflicts.abandon(changes.abandoned(), changes.mtime(), pending)) {
         file.dropUndurable();

@@ -64,12 +64,6 @@ final class ConflictScan {
    */
   private final int session;
 
-  /**
-   * The blocks that {@link PendingBlock#mayLackChanges} before the metadata is read. A mark during
-   * the scan makes a block final too, but the metadata may not show that mark yet.
-   */
-  private final Set<PendingBlock> unmergeable;
-
   private final Set<Timestamp> ownTimes = new HashSet<>();
   private final Set<Long> ownSessions = new HashSet<>();
   private final Map<JournalPosition, List<Extent>> overwritten = new HashMap<>();
@@ -86,8 +80,6 @@ final class ConflictScan {
     this.meta = meta;
     this.blocks = blocks;
     this.session = meta.pendingWrites().session();
-    this.unmergeable =
-        blocks.stream().filter(PendingBlock::mayLackChanges).collect(Collectors.toSet());
     for (PendingBlock block : blocks) {
       ownTimes.add(block.mtime());
       ownSessions.add(new SliceId(block.id().slice()).writer());
@@ -200,7 +192,7 @@ final class ConflictScan {
       }
     } else if (block.basis().version() < 0) {
       abandons |= (isLate || !block.isAppend()) && seemsChangedAfter(block, file, chunk);
-    } else if (unmergeable.contains(block) && wouldUndoChange(block, file, chunk)) {
+    } else if (block.mayLackChanges() && wouldUndoChange(block, file, chunk)) {
       isContested = true;
       abandons = true;
     } else if (overlaps) {

@@ -274,7 +274,12 @@ final class JournaledBlockUploader
     if (blocks.isEmpty()) {
       return false;
     }
-    LaterChanges changes = new ConflictScan(store.meta(), blocks, isLate).run(inode);
+    long marksBefore;
+    LaterChanges changes;
+    do { // a mark during the scan may have acknowledged the blocks
+      marksBefore = journaled.marksSet();
+      changes = new ConflictScan(store.meta(), blocks, isLate).run(inode);
+    } while (!changes.abandoned().isEmpty() && journaled.marksSet() != marksBefore);
     if (!changes.abandoned().isEmpty()) {
       journal()
           .setAsideUnused(
@@ -286,7 +291,7 @@ final class JournaledBlockUploader
     }
     // A program may have opened the file and written to it during the scan.
     boolean hasLost = isLate && state.isLate() && bucket.dropLate(changes.version());
-    hasLost |= journaled.yieldTo(changes);
+    hasLost |= journaled.yieldTo(changes, marksBefore);
     scheduleCommitIfDue();
     return hasLost;
   }
