@@ -12,9 +12,10 @@ import java.util.function.Consumer;
 /**
  * The rules for access times, which mounts and metaservers share.
  *
- * <p>Invariant: a regular file's access time is at most {@link #PERIOD_SECONDS} before its last
- * reported read. Reads before {@code FileSystem.reads_tracked_since} are unknown, so no access time
- * is shown as earlier than that, unless a program has set it since.
+ * <p>Invariant: the access time of a regular file or symbolic link is at most {@link
+ * #PERIOD_SECONDS} before its last reported read. Reads before {@code
+ * FileSystem.reads_tracked_since} are unknown, so no access time is shown as earlier than that,
+ * unless a program has set it since.
  */
 public final class AccessTimes {
   /** A read changes only an access time that is at least this old. */
@@ -25,12 +26,14 @@ public final class AccessTimes {
 
   private AccessTimes() {}
 
+  private static boolean isTracked(FileType type) {
+    return type == FileType.REGULAR || type == FileType.SYMLINK;
+  }
+
   /** Whether a read would now change the access time of an inode. */
   public static boolean isDue(
       FileType type, InodeExtras extras, long atimeSeconds, long nowSeconds) {
-    return type == FileType.REGULAR
-        && !extras.hasSnapshot()
-        && atimeSeconds <= nowSeconds - PERIOD_SECONDS;
+    return isTracked(type) && !extras.hasSnapshot() && atimeSeconds <= nowSeconds - PERIOD_SECONDS;
   }
 
   public static boolean isDue(Inode inode, long nowSeconds) {
@@ -42,7 +45,7 @@ public final class AccessTimes {
       FileType type, InodeExtras extras, long atimeSeconds, long trackedSince) {
     return trackedSince != 0
         && atimeSeconds < trackedSince
-        && type == FileType.REGULAR
+        && isTracked(type)
         && !extras.getAtimeIsExact();
   }
 
@@ -60,7 +63,7 @@ public final class AccessTimes {
    * reads.
    */
   public static Inode ofCopy(Inode source, Timestamp now) {
-    return source.getType() == FileType.REGULAR ? source.toBuilder().setAtime(now).build() : source;
+    return isTracked(source.getType()) ? source.toBuilder().setAtime(now).build() : source;
   }
 
   public static RecordedReads encode(Timestamp time, Collection<Long> inodes) {

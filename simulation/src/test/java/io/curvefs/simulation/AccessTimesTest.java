@@ -11,6 +11,7 @@ import io.curvefs.client.vfs.OpenResult;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.simulation.EntryHook.Step;
+import io.curvefs.proto.Create;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
@@ -89,7 +90,7 @@ class AccessTimesTest {
     void lease(InodeId file) throws Exception {
       test.until(
           "a lease",
-          () -> stat(file).isRegular() && mount.namespace().leasedAttributes(file) != null);
+          () -> stat(file).nlink() > 0 && mount.namespace().leasedAttributes(file) != null);
     }
 
     void touch(InodeId file, Duration age) throws Exception {
@@ -118,6 +119,15 @@ class AccessTimesTest {
     InodeId file = test.create(InodeId.ROOT, name, FileType.REGULAR);
     test.observer.namespace().setAttributes(aged(test, file, age));
     return file;
+  }
+
+  private static InodeId link(ScriptedCluster test, String name) throws Exception {
+    Create.Builder create =
+        ScriptedCluster.entry(InodeId.ROOT, name, FileType.SYMLINK)
+            .setSymlinkTarget(name("target"));
+    InodeId link = test.observer.namespace().mutator().create(create).id();
+    test.observer.namespace().setAttributes(aged(test, link, OLD));
+    return link;
   }
 
   /** Counts the files in each entry that records reads. */
@@ -170,6 +180,25 @@ class AccessTimesTest {
           assertThat(test.observer.namespace().freshAttributes(recent).atimeSeconds())
               .isEqualTo(recentBefore);
           assertThat(entries).containsExactly(1);
+        });
+  }
+
+  @Test
+  void a_symbolic_link_counts_as_read_when_it_is_followed_but_not_by_a_stat() {
+    ScriptedCluster.run(
+        3,
+        test -> {
+          InodeId followed = link(test, "python");
+          InodeId idle = link(test, "idle");
+          Host reader = new Host(test, "reader");
+          Host purger = new Host(test, "purger");
+          purger.lease(followed);
+          reader.call(() -> reader.vfs.requests().readlink(followed));
+          reader.stat(idle);
+          test.pause(ARRIVAL);
+
+          assertThat(purger.daysUnread(followed)).isZero();
+          assertThat(purger.daysUnread(idle)).isEqualTo(40);
         });
   }
 

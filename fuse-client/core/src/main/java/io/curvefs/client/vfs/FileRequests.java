@@ -8,6 +8,7 @@ import static io.curvefs.client.vfs.OpenFlags.READ_ONLY;
 import static io.curvefs.client.vfs.OpenFlags.READ_WRITE;
 import static io.curvefs.client.vfs.OpenFlags.WRITE_ONLY;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.file.AppendPart;
 import io.curvefs.client.file.IoAction;
@@ -144,6 +145,13 @@ public final class FileRequests {
       }
       return open;
     }
+  }
+
+  /** Serves readlink(2), and each path that leads through the link: the kernel caches no target. */
+  public ByteString readlink(InodeId inode) throws ErrorCodeException {
+    ByteString target = vfs.paths().readLink(inode);
+    files.accessTimes.onRead(inode);
+    return target;
   }
 
   /** Serves the truncation with which the mount gives the kernel a file's actual length. */

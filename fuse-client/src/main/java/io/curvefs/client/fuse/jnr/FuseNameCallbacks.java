@@ -277,7 +277,7 @@ final class FuseNameCallbacks {
   }
 
   private void readlink(long request, long inode) throws IOException {
-    ByteString target = vfs.paths().readLink(nodes.inodeOf(inode));
+    ByteString target = vfs.requests().readlink(nodes.inodeOf(inode));
     replies.link(request, target.toByteArray());
   }
 }
