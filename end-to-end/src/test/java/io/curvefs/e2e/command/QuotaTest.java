@@ -328,7 +328,9 @@ class QuotaTest {
       user.sh(in + "head -c 2M /dev/zero > first; ln first link; chgrp 61050 first").ok();
       assertThat(user.sh(in + "head -c 2M /dev/zero > second").out()).contains(EDQUOT);
       user.sh(in + "rm second").ok();
-      assertThat(refused(mount, "chown 61001 gift")).contains(EDQUOT);
+      run(mount, "truncate -s 2M %1$s; chown 61001 %1$s; mv %1$s .".formatted(home.resolve("big")));
+      assertThat(Files.getAttribute(mount.path("big"), "unix:uid")).isEqualTo(61001);
+      run(mount, "rm big");
 
       JsonNode own =
           json(user.run(List.of("curvefs", "quota", "get", mount.root().toString(), "--json")).ok())

@@ -211,7 +211,11 @@ public final class QuotaEnforcer {
     }
   }
 
-  /** Charges an inode to the user or group that a change is about to give it. */
+  /**
+   * Charges an inode to the user or group that a change is about to give it. A change that only
+   * root can make may exceed their quotas, as on ext4: mv(1) ignores its failure, and removes the
+   * source all the same.
+   */
   public void chargeOwnerChange(SetAttributesOrBuilder set) throws ErrorCodeException {
     if (!(set.hasUid() || set.hasGid()) || !meta.fileSystem().getOwnerQuotas()) {
       return;
@@ -225,7 +229,11 @@ public final class QuotaEnforcer {
                 set.hasGid() ? set.getGid() : inode.gid(),
                 inode.extras()));
     gaining.removeAll(ownersOf(inode.uid(), inode.gid(), inode.extras()));
-    chargeOwners(gaining, inode.quotaBytes(), 1, id);
+    if (inode.uid() == 0 || (set.hasUid() && set.getUid() != inode.uid())) {
+      gaining.forEach(owner -> stateOf(owner).add(inode.quotaBytes(), 1, id));
+    } else {
+      chargeOwners(gaining, inode.quotaBytes(), 1, id);
+    }
   }
 
   /** Charges a directory to the user and group of the attributes that a batch gives it. */
@@ -452,8 +460,8 @@ public final class QuotaEnforcer {
       }
     }
 
-    @GuardedBy("this")
-    private void add(long bytes, int inodes, @Nullable InodeId file) {
+    /** Counts usage, whether it fits or not. */
+    synchronized void add(long bytes, int inodes, @Nullable InodeId file) {
       bytesUsed += bytes;
       inodesUsed += inodes;
       recentBytes += bytes;

@@ -92,19 +92,35 @@ class OwnerQuotaEnforcementTest extends OnLocalMount {
   }
 
   @Test
-  void a_change_of_owner_moves_the_charge_and_must_fit() throws Exception {
+  void a_change_of_owner_moves_the_charge_even_beyond_the_quota() throws Exception {
     InodeId own = make(CALLER, root, "own");
     InodeId gift = make(OTHER, root, "gift");
     resize(own, 60);
     resize(gift, 60);
     limit(USER, 100, 0);
 
-    assertThat(refusal(() -> chown(gift, CALLER.uid()))).isEqualTo(ErrorCode.EDQUOT);
-    chown(own, CALLER.uid());
-    chown(own, OTHER.uid());
+    resize(own, 61);
     chown(gift, CALLER.uid());
+    assertThat(refusal(() -> resize(own, 62))).isEqualTo(ErrorCode.EDQUOT);
+    chown(own, OTHER.uid());
     resize(own, 1000);
+    resize(gift, 100);
     assertThat(refusal(() -> resize(gift, 101))).isEqualTo(ErrorCode.EDQUOT);
+  }
+
+  @Test
+  void a_change_of_group_must_fit_unless_the_file_is_roots() throws Exception {
+    InodeId own = make(CALLER, root, "own");
+    InodeId moved = make(ROOT, root, "moved");
+    resize(own, 60);
+    resize(moved, 60);
+    limit(QuotaOwners.group(50), 50, 0);
+    SetAttributes.Builder chgrp = SetAttributes.newBuilder().setGid(50).setInode(own.value());
+
+    assertThat(refusal(() -> vfs.attributes().set(chgrp.clone()))).isEqualTo(ErrorCode.EDQUOT);
+    assertThat(refusal(() -> vfs.attributes().set(chgrp.clone().setUid(CALLER.uid()))))
+        .isEqualTo(ErrorCode.EDQUOT);
+    assertThat(vfs.attributes().set(chgrp.setInode(moved.value())).gid()).isEqualTo(50);
   }
 
   @Test
