@@ -175,6 +175,7 @@ final class AdminRequestLog {
           OPEN_SESSION,
           HEARTBEAT,
           CLOSE_SESSION,
+          REPORT_LOST_HISTORY,
           VIEW,
           SERVER_HEARTBEAT,
           WATCH_SETTINGS,

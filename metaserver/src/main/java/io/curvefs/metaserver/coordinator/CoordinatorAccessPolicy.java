@@ -47,6 +47,8 @@ final class CoordinatorAccessPolicy {
       case OPEN_SESSION ->
           request.getOpenSession().getIdMin() == 0
               && covers(grant, request.getOpenSession().getFileSystem(), tables);
+      case REPORT_LOST_HISTORY ->
+          covers(grant, request.getReportLostHistory().getFileSystem(), tables);
       case HEARTBEAT -> mayUse(grant, tables.session(request.getHeartbeat().getSession()));
       case WATCH_SETTINGS ->
           request.getWatchSettings().getSession() != 0

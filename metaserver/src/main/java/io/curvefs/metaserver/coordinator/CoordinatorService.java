@@ -200,6 +200,9 @@ public final class CoordinatorService {
             .require(caller, request.getCloseSession().getSession());
         yield sessions.close(leaderTerm, request.getCloseSession());
       }
+      case REPORT_LOST_HISTORY ->
+          coordinator.read(
+              tables -> sessions.recordLostHistory(tables, request.getReportLostHistory()));
       case SERVER_HEARTBEAT ->
           coordinator.read(
               tables -> handleServerHeartbeat(leaderTerm, tables, request.getServerHeartbeat()));

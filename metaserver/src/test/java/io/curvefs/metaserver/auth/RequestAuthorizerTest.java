@@ -456,6 +456,7 @@ class RequestAuthorizerTest {
             "COORDINATE heartbeat",
             "COORDINATE watch_settings",
             "COORDINATE close_session",
+            "COORDINATE report_lost_history",
             "COORDINATE list_cache_clusters",
             "COORDINATE list_block_groups",
             "COORDINATE balance",

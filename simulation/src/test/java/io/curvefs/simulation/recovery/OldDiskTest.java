@@ -12,6 +12,8 @@ import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.ListFsRequest;
+import io.curvefs.proto.VanishedMount;
 import io.curvefs.runtime.simulation.SimulatedNetwork;
 import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.Machine;
@@ -140,6 +142,41 @@ class OldDiskTest {
           assertThatThrownBy(() -> mount(state.afterCrash())).hasMessageContaining(EARLIER_STATE);
           assertWorks(mount());
         });
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {1, 3})
+  void every_coordinator_learns_of_a_mount_that_has_seen_a_later_state_and_of_no_other(
+      int servers) {
+    run(
+        servers,
+        () -> {
+          SimulatedMount ann = mount();
+          startFrom(current.cluster.copyDisks());
+          assertWorks(ann);
+          simulation.driver().pause(Duration.ofSeconds(40));
+          assertThat(lostMounts()).isEmpty();
+          SimulatedCluster.Disks copy = current.cluster.copyDisks();
+          assertWorks(ann);
+
+          startFrom(copy);
+          assertThatThrownBy(() -> assertWorks(ann)).hasMessageContaining(EARLIER_STATE);
+          Scenario.await(simulation, "the report", () -> lostMounts().size() == 1);
+
+          startFrom(current.cluster.copyDisks());
+          Scenario.await(simulation, "another report", () -> lostMounts().size() == 1);
+        });
+  }
+
+  private List<VanishedMount> lostMounts() throws ErrorCodeException {
+    return current
+        .admin
+        .coordinate(
+            CoordinateRequest.newBuilder().setListClients(ListFsRequest.getDefaultInstance()))
+        .getVanishedMountsList()
+        .stream()
+        .filter(VanishedMount::getHasLostHistory)
+        .toList();
   }
 
   @ParameterizedTest

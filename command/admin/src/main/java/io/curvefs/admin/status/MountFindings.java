@@ -50,7 +50,20 @@ final class MountFindings {
                   someOf(lockedOut.stream().map(MountFindings::describe).toList()),
                   AccessToken.idText(lockedOut.get(0).getExpiredToken())));
     }
+    List<String> ahead =
+        vanished.stream().filter(MountFindings::isAhead).map(MountFindings::describe).toList();
+    if (!ahead.isEmpty()) {
+      lines.add(
+          "calls fail on %s, because the metadata has returned to an earlier state: stop the metaservers and run 'curvefs cluster rebuild', unless you have done that since, and then mount again"
+              .formatted(someOf(ahead)));
+    }
     return lines;
+  }
+
+  /** Whether a mount still reports that it has seen a later state than the metaservers have. */
+  private static boolean isAhead(VanishedMount mount) {
+    return mount.getHasLostHistory()
+        && mount.getAgeSeconds() < MountSet.TROUBLE_CURRENT_FOR.toSeconds();
   }
 
   /** Returns the troubles that are over, and the mounts that have gone without pending data. */
@@ -67,12 +80,14 @@ final class MountFindings {
     if (silent.size() > 0) {
       lines.add("the heartbeats of %s have stopped".formatted(places(silent)));
     }
-    if (!vanished.isEmpty()) {
+    List<VanishedMount> gone =
+        vanished.stream().filter(mount -> !mount.getHasLostHistory()).toList();
+    if (!gone.isEmpty()) {
       lines.add(
           "%s stopped sending heartbeats in the last day, without an unmount: %s. If such a host still runs, check its network and the mount's log"
               .formatted(
-                  counted(vanished.size(), "mount"),
-                  someOf(vanished.stream().map(MountFindings::describe).toList())));
+                  counted(gone.size(), "mount"),
+                  someOf(gone.stream().map(MountFindings::describe).toList())));
     }
     MountSet older = mounts.where(mount -> mount.hasWorker() && !mount.hasTroubles());
     if (older.size() > 0) {

@@ -24,7 +24,7 @@ public record MountSet(List<Client> mounts) {
   private static final Duration SILENT_AFTER = Duration.ofSeconds(10);
 
   /** Keeps the status from flapping while calls fail or stall now and then. */
-  private static final Duration TROUBLE_CURRENT_FOR = Duration.ofMinutes(1);
+  static final Duration TROUBLE_CURRENT_FOR = Duration.ofMinutes(1);
 
   /** The size of a cache, and the reads that it has served since each mount's worker started. */
   public record CacheUsage(long bytes, long bytesMax, long hits, long misses) {

@@ -327,6 +327,17 @@ class StatusReportTest {
     assertThat(problems()).singleElement().asString().contains("of gpu3:/train have", "1.0 GiB");
   }
 
+  @Test
+  void a_mount_that_has_noticed_a_rollback_is_a_problem_while_it_reports_that() {
+    VanishedMount.Builder lost =
+        VanishedMount.newBuilder().setHost("gpu2").setMountPoint("/mnt").setHasLostHistory(true);
+    vanished.add(lost.setAgeSeconds(5).build());
+    assertThat(problems()).singleElement().asString().contains("gpu2:/mnt", "cluster rebuild");
+
+    vanished.set(0, lost.setAgeSeconds(60).build());
+    assertThat(problems()).isEmpty();
+  }
+
   @ParameterizedTest
   @CsvSource({"true, try again with an admin token", "false, try again in a few seconds"})
   void an_admin_token_is_advised_only_if_the_token_was_refused(boolean isDenied, String advice) {

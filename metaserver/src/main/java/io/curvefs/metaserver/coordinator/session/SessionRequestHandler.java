@@ -196,6 +196,16 @@ public record SessionRequestHandler(
             });
   }
 
+  /** Lists a mount that fails because the metadata has returned to an earlier state. */
+  public CompletableFuture<CoordinateReply> recordLostHistory(
+      CoordinatorTables tables, OpenSessionRequest report) throws ErrorCodeException {
+    int fileSystem = tables.requireFileSystem(report.getFileSystem()).getId();
+    if (report.getSerializedSize() <= TROUBLES_BYTES_MAX) {
+      expiry.vanished().addLost(report.getSession().toBuilder().setFileSystem(fileSystem).build());
+    }
+    return CompletableFuture.completedFuture(CoordinateReply.getDefaultInstance());
+  }
+
   public CoordinateReply clients(
       LeaderTerm leaderTerm, CoordinatorTables tables, List<FileSystem> fileSystems) {
     CoordinateReply.Builder reply = KeyRotationHandler.withStatus(lease(tables), tables);

@@ -15,8 +15,9 @@ import java.util.function.ToLongFunction;
 import java.util.stream.Collectors;
 
 /**
- * The mounts whose sessions this server has expired in the last day, and that have not been mounted
- * again. Nothing depends on the list, so it is kept only in memory. Thread-safe.
+ * The mounts that have not been mounted again since this server expired their sessions, or since
+ * they reported a rollback of the metadata. Each stays for a day. Nothing depends on the list, so
+ * it is kept only in memory. Thread-safe.
  */
 final class VanishedMounts {
   static final int MOUNTS_MAX = 4096;
@@ -28,7 +29,7 @@ final class VanishedMounts {
     }
   }
 
-  private record Expiry(long nanos, long expiredToken) {}
+  private record Expiry(long nanos, long expiredToken, boolean hasLostHistory) {}
 
   private final LongSupplier nanoTime;
 
@@ -48,14 +49,28 @@ final class VanishedMounts {
   synchronized void add(
       List<Session> expired, List<Session> live, ToLongFunction<Session> expiredToken) {
     for (Session session : expired) {
-      if (session.getMountPoint().startsWith("/")) {
-        remove(session);
-        expiredAt.put(
-            MountPlace.of(session),
-            new Expiry(nanoTime.getAsLong(), expiredToken.applyAsLong(session)));
-      }
+      put(session, new Expiry(nanoTime.getAsLong(), expiredToken.applyAsLong(session), false));
     }
     live.forEach(this::remove);
+    trim();
+  }
+
+  /** Records a mount that has seen a later state of the metadata, and so opens no session. */
+  synchronized void addLost(Session session) {
+    put(session, new Expiry(nanoTime.getAsLong(), 0, true));
+    trim();
+  }
+
+  @GuardedBy("this")
+  private void put(Session session, Expiry expiry) {
+    if (session.getMountPoint().startsWith("/")) {
+      remove(session);
+      expiredAt.put(MountPlace.of(session), expiry);
+    }
+  }
+
+  @GuardedBy("this")
+  private void trim() {
     while (expiredAt.size() > MOUNTS_MAX) {
       expiredAt.remove(expiredAt.keySet().iterator().next());
     }
@@ -89,6 +104,7 @@ final class VanishedMounts {
                     .setMountPoint(place.mountPoint)
                     .setAgeSeconds(Duration.ofNanos(now - at.nanos).toSeconds())
                     .setExpiredToken(at.expiredToken)
+                    .setHasLostHistory(at.hasLostHistory)
                     .build());
           }
         });

@@ -60,7 +60,9 @@ final class HistoryCheckingTransport implements RpcTransport {
       Class<T> replyType,
       Duration timeout) {
     if (history.isLost()) {
-      return RpcErrors.failed(SeenHistory.lostError());
+      return request instanceof CoordinateRequest report && report.hasReportLostHistory()
+          ? rpc.call(address, method, request, replyType, timeout)
+          : RpcErrors.failed(SeenHistory.lostError());
     }
     if (request instanceof CoordinateRequest coordinate && coordinate.hasGetRouting()) {
       long number = history.nextRoutingRequest();

@@ -71,6 +71,8 @@ public final class MetaClient implements AutoCloseable {
   private static final int DELEGATION_THREADS = 16;
   private static final int QUOTA_THREADS = 16;
 
+  private static final Duration LOST_HISTORY_REPORT_PERIOD = Duration.ofSeconds(10);
+
   private final ClientCredentials credentials;
   private final RpcTransport rpc;
   private final ScheduledExecutorService timer;
@@ -239,6 +241,13 @@ public final class MetaClient implements AutoCloseable {
   private void onHistoryLost() {
     leases.invalidateAll();
     sessions.heartbeatNow(); // its failure ends the waits for a session
+    schedule(Duration.ZERO, this::reportLostHistory);
+  }
+
+  /** Repeats the report, because the coordinator's leader keeps it only in memory. */
+  private void reportLostHistory() {
+    sessionRpc.reportLostHistory(Deadline.in(scheduler, LOST_HISTORY_REPORT_PERIOD));
+    schedule(LOST_HISTORY_REPORT_PERIOD, this::reportLostHistory);
   }
 
   /** Both children of a split inherit the session, and wait for its report. */

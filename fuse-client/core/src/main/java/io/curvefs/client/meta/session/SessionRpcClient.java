@@ -174,6 +174,13 @@ final class SessionRpcClient {
     return callCoordinator(CoordinateRequest.newBuilder().setOpenSession(open), deadline);
   }
 
+  /** Tells the coordinator why this mount has no session; see {@link SeenHistory}. Best effort. */
+  void reportLostHistory(Deadline deadline) {
+    OpenSessionRequest.Builder report =
+        OpenSessionRequest.newBuilder().setFileSystem(fileSystem).setSession(description);
+    var unused = send(CoordinateRequest.newBuilder().setReportLostHistory(report), deadline);
+  }
+
   /** Best effort: a session that cannot be closed expires. */
   void close(SessionId id) {
     try {
