@@ -2,12 +2,14 @@ package io.curvefs.e2e.mount;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Python;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Storage;
 import java.io.IOException;
 import java.nio.file.Files;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
@@ -20,7 +22,7 @@ import org.junit.jupiter.api.Timeout;
 class SigtermTest {
   private static final String WRITERS =
       """
-      import concurrent.futures, os, time
+      import concurrent.futures, mmap, os, time
       def write_until_error(file):
           accepted = 0
           try:
@@ -32,10 +34,20 @@ class SigtermTest {
       pool, writers = concurrent.futures.ThreadPoolExecutor(3), []
       def start(path):
           writers.append(pool.submit(write_until_error, os.open(path, os.O_WRONLY | os.O_CREAT)))
+      maps = []
+      def store(path):
+          with open(path, 'w+b') as file:
+              file.truncate(10)
+              maps.append(mmap.mmap(file.fileno(), 10))
+          maps[-1][:5] = b'early'
+      def store_again():
+          for mapped in maps:
+              mapped[5:] = b'later'
       """;
 
   @Test
-  void every_accepted_write_is_durable_in_a_bucket_a_journal_and_a_volume() throws IOException {
+  void every_accepted_write_and_mapped_page_is_durable_in_a_bucket_a_journal_and_a_volume()
+      throws IOException {
     List<Mount> mounts = // together, so that they share the grace period
         List.of(
             SharedCluster.get().mount(SharedCluster.newFileSystem(Storage.BUCKET)),
@@ -45,7 +57,13 @@ class SigtermTest {
     List<Long> lostBytes = new ArrayList<>();
     try (Python program = new Python(WRITERS)) {
       mounts.forEach(mount -> program.run("start('%s')".formatted(mount.path("log"))));
+      mounts.forEach(mount -> program.run("store('%s')".formatted(mount.path("array"))));
       supervisors.forEach(ProcessHandle::destroy);
+      Await.until(
+          "the mounts detach",
+          Duration.ofSeconds(60),
+          () -> mounts.stream().noneMatch(Mount::isMounted));
+      program.run("store_again()");
       supervisors.forEach(Mount::awaitEnd);
 
       for (Mount mount : mounts) {
@@ -55,6 +73,7 @@ class SigtermTest {
         mount.mount();
         String stored = Files.readString(mount.path("log"));
         assertThat(stored).matches("x*");
+        assertThat(mount.path("array")).hasContent("earlylater");
         lostBytes.add(Math.max(0, accepted - stored.length()));
         mount.unmount();
       }

@@ -159,6 +159,7 @@ public final class MountProcess implements AutoCloseable {
       }
       if (!unmounted.await(GRACE.toMillis(), TimeUnit.MILLISECONDS)) {
         log.warn("files of {} are still open; I/O on them will fail", mountPoint);
+        var unused = finalFlush.run(); // the last chance for mapped pages
       }
     } finally {
       close();
@@ -224,6 +225,7 @@ public final class MountProcess implements AutoCloseable {
   }
 
   private void flushAll() {
+    vfs.syncMappedPages();
     for (String why : data.flushForUnmount().values()) {
       succession.state().markLostData();
       log.error("dirty data was lost in the final flush: {}", why);

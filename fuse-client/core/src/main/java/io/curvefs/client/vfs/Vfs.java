@@ -172,6 +172,13 @@ public final class Vfs {
     files.refuseWrites();
   }
 
+  /** Has the kernel send the dirty pages of all mappings, unless they would be refused. Blocks. */
+  public void syncMappedPages() {
+    if (!files.refusesWrites()) {
+      files.pageCache.mappableFiles().forEach(files.pageCache::syncPages);
+    }
+  }
+
   /** Returns the state that survives this process. */
   public MountState state() {
     return meta.state();
