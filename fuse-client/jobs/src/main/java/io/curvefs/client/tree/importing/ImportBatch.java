@@ -11,6 +11,7 @@ import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
 import io.curvefs.client.tree.copy.CopyDirectory;
+import io.curvefs.client.tree.copy.CopyPermissions;
 import io.curvefs.client.tree.copy.CopyRules;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -302,7 +303,9 @@ final class ImportBatch {
       inode.setMode(replaced.getMode() & 0777).setUid(replaced.getUid()).setGid(replaced.getGid());
       inode.getExtrasBuilder().setAcl(replaced.getExtras().getAcl());
       caller.restrict(inode, caller.groupIn(parent));
-      return inode;
+      return inode.getGid() == replaced.getGid()
+          ? inode
+          : CopyPermissions.forAnotherGroup(inode.build()).toBuilder();
     }
     inode.setUid(caller.uid()).setGid(caller.groupIn(parent));
     if (parent.extras().getDefaultAcl().isEmpty()) {

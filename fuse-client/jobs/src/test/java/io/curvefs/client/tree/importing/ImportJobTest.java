@@ -437,6 +437,20 @@ class ImportJobTest {
   }
 
   @Test
+  void a_refresh_that_cannot_keep_the_group_gives_nobody_more_access() throws IOException {
+    run("ours", "secret");
+    mount.vfs.attributes().set(SetAttributes.newBuilder().setInode(ROOT.value()).setMode(0777));
+    mount.vfs.attributes().set(change("ours").setGid(20).setMode(0640));
+    mount.vfs.attributes().set(change("secret").setGid(99).setMode(0640));
+    caller = USER;
+
+    run("ours=2", "secret=2");
+
+    assertThat(find("ours")).extracting("length", "gid", "mode").containsExactly(2L, 20, 0640);
+    assertThat(find("secret")).extracting("length", "gid", "mode").containsExactly(2L, 20, 0600);
+  }
+
+  @Test
   void a_request_needs_the_sources_nonce_and_stays_in_its_prefix() throws IOException {
     request.setPrefix("other/");
     assertThatThrownBy(() -> run("a")).isInstanceOf(TreeJobException.class);
