@@ -482,6 +482,32 @@ class VolumeTest {
     }
   }
 
+  @Test
+  void a_mounted_volume_may_get_another_address_but_not_move_to_a_copy() throws IOException {
+    Path volume = cluster.newVolume("original", 200 * MIB);
+    Path link = Files.createSymbolicLink(volume.resolveSibling("link"), volume);
+    Path copy = volume.resolveSibling("copy");
+    cluster.createOnVolumes("copied", "file://" + volume, QUARANTINE);
+    Mount mount = cluster.mount("copied");
+    Files.writeString(mount.path("kept"), "kept");
+    cluster.volume("set", "copied", "1", "--uri", "file://" + link).ok();
+    Shell.run("cp", volume, copy).ok();
+
+    for (int attempt = 0; attempt < 2; attempt++) {
+      Shell.Result refused = cluster.volume("set", "copied", "1", "--uri", "file://" + copy);
+      assertThat(refused.exit()).isEqualTo(1);
+      assertThat(refused.err()).contains("is a copy", "unmount");
+    }
+
+    mount.unmount();
+    Shell.run("cp", volume, copy).ok();
+    cluster.volume("set", "copied", "1", "--uri", "file://" + copy).ok();
+    Files.delete(volume);
+    mount.mount();
+    assertThat(mount.path("kept")).hasContent("kept");
+    mount.unmount();
+  }
+
   /**
    * @param kept checksum of the file {@code kept}
    */

@@ -177,6 +177,20 @@ public final class VolumeHeaderOperations {
   }
 
   /**
+   * Whether two devices that have one volume's header are the same storage, and not copies. Raises
+   * the header's generation on the first, and looks for that on the second.
+   *
+   * @throws VolumeRejectedException in the same cases as {@link #check}
+   */
+  public static boolean isSameStorage(BlockDevice one, BlockDevice other, VolumeIdentity expected)
+      throws IOException {
+    VolumeHeader header = check(one, expected);
+    long generation = Math.max(header.generation(), check(other, expected).generation()) + 1;
+    VolumeHeaderCopies.write(one, header.withGeneration(generation));
+    return check(other, expected).generation() == generation;
+  }
+
+  /**
    * Updates the header to the device's current size. Idempotent; a crash leaves either the old or
    * the new size.
    *

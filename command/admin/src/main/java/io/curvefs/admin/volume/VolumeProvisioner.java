@@ -11,6 +11,7 @@ import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
+import io.curvefs.proto.ListFsRequest;
 import io.curvefs.proto.PutVolumesRequest;
 import io.curvefs.proto.Volume;
 import io.curvefs.proto.VolumeStorage;
@@ -341,7 +342,8 @@ public final class VolumeProvisioner {
    *
    * @param which its number or previous URI
    * @return a message that describes the result
-   * @throws IOException if the volume is not at the new URI
+   * @throws IOException if the volume is not at the new URI, or if mounts would keep using another
+   *     copy
    */
   public static String move(AdminClient client, String name, String which, String uri)
       throws IOException {
@@ -349,9 +351,40 @@ public final class VolumeProvisioner {
     Volume volume = chosen(fileSystem, which).get(0);
     try (BlockDevice device = BlockDeviceFactory.open(uri, DeviceOptions.DEFAULT)) {
       VolumeHeaderOperations.check(device, identity(fileSystem, volume));
+      if (isMounted(client, name)
+          && hasOtherCopy(device, volume.getUri(), identity(fileSystem, volume))) {
+        throw new IOException(
+            "%s is a copy of volume %d, and the mounts of '%s' would keep writing to the original: unmount everywhere, copy the volume again, and repeat this command"
+                .formatted(device.name(), volume.getNumber(), name));
+      }
       put(client, name, List.of(volume.toBuilder().setUri(uri).build()));
       return "volume %d of '%s' is at %s; mounts switch to it when the old address fails"
           .formatted(volume.getNumber(), name, device.name());
+    }
+  }
+
+  private static boolean isMounted(AdminClient client, String name) throws IOException {
+    ListFsRequest.Builder list = ListFsRequest.newBuilder().setName(name);
+    return client
+            .callCoordinator(CoordinateRequest.newBuilder().setListClients(list))
+            .getClientsCount()
+        > 0;
+  }
+
+  /** Whether the volume is still at its old URI, on other storage than the device. */
+  private static boolean hasOtherCopy(BlockDevice device, String oldUri, VolumeIdentity identity)
+      throws IOException {
+    BlockDevice old;
+    try {
+      old =
+          BlockDeviceFactory.open(
+              oldUri,
+              DeviceOptions.DEFAULT.withVerifier(VolumeHeaderOperations.verifierFor(identity)));
+    } catch (IOException e) {
+      return false; // the usual reason for a new URI
+    }
+    try (old) {
+      return !VolumeHeaderOperations.isSameStorage(device, old, identity);
     }
   }
 
