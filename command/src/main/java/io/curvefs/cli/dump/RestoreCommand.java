@@ -134,6 +134,7 @@ public final class RestoreCommand implements Callable<Integer> {
           %s now contains the metadata of cluster %s as of %s.
           Next: restore the same file for each other metaserver of the cluster, if there are any. Then start them all, each with
             curvefs metaserver --id N --listen HOST:PORT --data-dir %s [--peers ID=HOST:PORT,...]
+          The tokens and the cluster key are those of that time, so repeat any later revocation or rotation.
           """,
           directory, result.get("cluster"), result.get("time"), directory);
       if (unuploaded > 0) {

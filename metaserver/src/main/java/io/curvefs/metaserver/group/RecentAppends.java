@@ -86,8 +86,7 @@ public final class RecentAppends {
       range.hasWarned = true;
       log.warn(
           "session {} has overwritten data that another host appended to inode {} of file system {}"
-              + " ('find MOUNTPOINT -inum {}' prints its path): append only with O_WRONLY |"
-              + " O_APPEND",
+              + " ('find MOUNTPOINT -inum {}' prints its path): append only with O_APPEND, and upgrade any mounts of 0.9",
           session,
           file.inode(),
           file.fileSystem(),

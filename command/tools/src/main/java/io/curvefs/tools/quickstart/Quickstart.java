@@ -88,6 +88,7 @@ public final class Quickstart {
     }
     System.out.printf(
         "%nThe file system stays mounted at %s; logs are in %s.%n"
+            + "Its S3 server does not fsync, so a power failure can lose files.%n"
             + "To watch it in a browser:%n  %s status --serve --meta %s%nTo stop it:%n  %s stop%s%n",
         paths.mount(),
         paths.logs(),
