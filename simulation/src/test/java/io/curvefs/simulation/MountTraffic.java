@@ -66,7 +66,8 @@ public final class MountTraffic implements Network {
 
   /** Keeps the responses to matching requests from the mount until a future completes. */
   public void holdResponses(Predicate<MessageLite> matches, CompletableFuture<?> released) {
-    gate = request -> matches.test(request) ? released : open(request);
+    Function<MessageLite, CompletableFuture<?>> earlier = gate;
+    gate = request -> matches.test(request) ? released : earlier.apply(request);
   }
 
   private static CompletableFuture<?> open(MessageLite request) {

@@ -67,7 +67,7 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
               for (OpenInode closed : request.getClosedList()) {
                 opens.close(file(fileSystem, closed), session, closed.getNumber());
               }
-              updateWatches(leadership.notices(), session, request, opened.keySet());
+              updateWatches(leadership.notices(), session, request);
               recordKernelNames(leadership, session, request);
               InodeLeaseTable leases = leadership.leases();
               if (request.getLeaseTermMin() >= leadership.term()) {
@@ -90,10 +90,10 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
   }
 
   private static void updateWatches(
-      ChangeNotices notices, SessionId session, KeepOpenRequest request, Set<FileKey> opened) {
+      ChangeNotices notices, SessionId session, KeepOpenRequest request) {
     int fileSystem = request.getTarget().getFileSystem();
     if (request.getFullList() && request.getWatches()) {
-      notices.onFullReport(session, opened);
+      notices.onFullReport(session);
     } else if (request.getFullList()) {
       notices.removeSession(session);
     }

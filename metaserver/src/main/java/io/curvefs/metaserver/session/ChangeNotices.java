@@ -10,7 +10,6 @@ import io.curvefs.proto.Watch;
 import io.curvefs.slice.FileSpans;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collection;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -85,9 +84,13 @@ public final class ChangeNotices {
     this.lastNumber = firstNumber;
   }
 
-  /** Records a watcher's full report. It may have missed any change of these files. */
-  public void onFullReport(SessionId session, Collection<FileKey> open) {
+  /**
+   * Follows a watcher's full report. It may have missed any change of its open files. Those include
+   * the files that the report lacks, because the responses to their opens were still on their way.
+   */
+  public void onFullReport(SessionId session) {
     CompletableFuture<@Nullable Void> woken;
+    List<FileKey> open;
     synchronized (this) {
       Watcher watcher =
           watchers.computeIfAbsent(session, absent -> new Watcher(nanoTime.getAsLong()));
@@ -95,6 +98,7 @@ public final class ChangeNotices {
       watcher.narrowed.clear();
       watcher.warned.clear();
       long number = ++lastNumber;
+      open = opens.openBy(session); // any later open is watched from its start
       for (FileKey file : open) {
         ChangeNotice.Builder notice = ChangeNotice.newBuilder().setInode(file.inode().value());
         queue(session, watcher, file, notice.setUnknown(true).build(), number);

@@ -35,7 +35,7 @@ class ChangeNoticesTest {
 
   @BeforeEach
   void openOnTheReader() {
-    notices.onFullReport(READER, List.of());
+    notices.onFullReport(READER);
     opens.open(FILE, READER, OPEN);
   }
 
@@ -107,7 +107,7 @@ class ChangeNoticesTest {
 
   @Test
   void neither_the_writer_nor_a_session_that_does_not_watch_gets_a_notice() {
-    notices.onFullReport(WRITER, List.of());
+    notices.onFullReport(WRITER);
     opens.open(file(8), WRITER, 1);
     opens.open(file(8), new SessionId(3), 1);
 
@@ -144,8 +144,8 @@ class ChangeNoticesTest {
 
   @Test
   void more_than_a_thousand_notices_take_several_responses_even_if_one_is_lost() {
-    List<FileKey> files = LongStream.range(100, 2600).mapToObj(ChangeNoticesTest::file).toList();
-    notices.onFullReport(READER, files);
+    LongStream.range(100, 2599).forEach(inode -> opens.open(file(inode), READER, OPEN));
+    notices.onFullReport(READER);
 
     KeepOpenReply first = poll(0);
     KeepOpenReply lost = poll(first.getNoticeNumber());
@@ -161,7 +161,7 @@ class ChangeNoticesTest {
                 .flatMap(reply -> reply.getNoticesList().stream())
                 .map(notice -> file(notice.getInode()))
                 .toList())
-        .isEqualTo(files);
+        .isEqualTo(opens.openBy(READER));
   }
 
   @Test
@@ -224,7 +224,7 @@ class ChangeNoticesTest {
 
   @Test
   void a_number_of_another_term_waits_for_the_notices_that_answer_the_reports() {
-    notices.onFullReport(READER, List.of(FILE));
+    notices.onFullReport(READER);
 
     CompletableFuture<Boolean> settled = settled(notices.inThisTerm((1L << 32) + 5));
     assertThat(settled).isNotDone();

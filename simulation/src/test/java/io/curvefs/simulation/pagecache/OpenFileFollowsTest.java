@@ -13,6 +13,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.runtime.simulation.SimulatedProcess;
+import io.curvefs.simulation.MountTraffic;
 import io.curvefs.simulation.pagecache.ScriptedHosts.Host;
 import io.curvefs.simulation.pagecache.ScriptedHosts.Storage;
 import java.io.IOException;
@@ -128,6 +129,63 @@ class OpenFileFollowsTest {
           assertThat(read.sendfile(0, 3 * PAGE)).isEqualTo(filled(2, 2 * PAGE));
           writeAndSync(written, 0, filled(3, 3 * PAGE));
           assertThat(read.sendfile(0, 4 * PAGE)).isEqualTo(filled(3, 3 * PAGE));
+        });
+  }
+
+  private static CompletableFuture<Descriptor> startOpen(ScriptedHosts hosts, Host reader) {
+    return hosts.cluster.start(
+        reader.mount().process(), () -> reader.open(hosts.file, Flags.O_RDONLY));
+  }
+
+  @ParameterizedTest
+  @EnumSource(names = {"BUCKET", "VOLUME"})
+  void an_open_that_the_first_report_of_open_files_lacks_gets_the_changes_before_that_report(
+      Storage storage) {
+    ScriptedHosts.run(
+        storage,
+        false,
+        hosts -> {
+          Descriptor written = hosts.fill(hosts.add(), 1);
+          Host reader = hosts.add();
+          CompletableFuture<Boolean> polled = new CompletableFuture<>();
+          CompletableFuture<Boolean> reported = new CompletableFuture<>();
+          MountTraffic traffic = reader.mount().traffic();
+          traffic.holdResponses(KeepOpenRequest.class::isInstance, polled);
+          traffic.holdResponses(
+              request -> request instanceof ReadRequest read && read.hasOpen(), reported);
+          CompletableFuture<Descriptor> opened = startOpen(hosts, reader);
+          hosts.cluster.pause(PROMPTLY.multipliedBy(2));
+
+          writeAndSync(written, 0, filled(2, 2 * PAGE));
+          polled.complete(true);
+          hosts.cluster.pause(PROMPTLY);
+          assertThat(opened).isNotDone();
+          reported.complete(true);
+
+          assertThat(hosts.cluster.await(opened).sendfile(0, 3 * PAGE))
+              .isEqualTo(filled(2, 2 * PAGE));
+        });
+  }
+
+  @Test
+  void a_reader_without_its_first_lease_uses_no_length_from_during_its_open() {
+    ScriptedHosts.run(
+        hosts -> {
+          Descriptor written = hosts.fill(hosts.add(), 1);
+          Host reader = hosts.add();
+          reader
+              .mount()
+              .traffic()
+              .holdResponses(KeepOpenRequest.class::isInstance, new CompletableFuture<>());
+          CompletableFuture<Descriptor> opened = startOpen(hosts, reader);
+          hosts.cluster.pause(Duration.ofMillis(600));
+          CompletableFuture<Descriptor> unused = startOpen(hosts, reader); // fetches the attributes
+          hosts.cluster.pause(Duration.ofMillis(100));
+
+          writeAndSync(written, PAGE, filled(1, 1));
+          assertThat(opened).isNotDone();
+
+          assertThat(hosts.cluster.await(opened).pread(0, 2 * PAGE)).hasSize(PAGE + 1);
         });
   }
 
