@@ -76,14 +76,20 @@ public final class PendingWrites {
   /**
    * Gives each mark of appends the length that the file will have with the marked appends of all
    * writers, which does not depend on their order. Such a mark also extends the file past any other
-   * mark, or a reader at the end would not wait for it.
+   * mark, or a reader at the end would not wait for it. A mark that ends with those appends already
+   * counts them, and a further byte would show as a zero.
    */
   public static void measureAppends(Inode.Builder file) {
     long withAppends = file.getLength();
-    long pastOthers = 0;
     for (PendingWrite mark : file.getPendingList()) {
       withAppends += mark.getAppendedBytes();
-      pastOthers = isMeasured(mark) ? pastOthers : Math.max(pastOthers, mark.getLength() + 1);
+    }
+    long pastOthers = 0;
+    for (PendingWrite mark : file.getPendingList()) {
+      boolean endsWithAppends = mark.getAppendedBytes() > 0 && mark.getLength() == withAppends;
+      if (!isMeasured(mark) && !endsWithAppends) {
+        pastOthers = Math.max(pastOthers, mark.getLength() + 1);
+      }
     }
     for (int i = 0; i < file.getPendingCount(); i++) {
       if (isMeasured(file.getPending(i))) {

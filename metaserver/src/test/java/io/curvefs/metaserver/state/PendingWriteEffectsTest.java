@@ -146,6 +146,21 @@ class PendingWriteEffectsTest {
   }
 
   @Test
+  void appends_extend_the_file_past_a_write_in_place_but_not_past_their_own_sum() throws Exception {
+    markAppends(WRITER, 1, 2);
+    MutateRequest.Builder mixed = mark(WRITER + 1, 2);
+    mixed.getMarkPendingBuilder().getWriteBuilder().setLength(300);
+    mixed.getMarkPendingBuilder().addAppendsBuilder().setSequence(2).setBytes(100);
+    machine.execute(mixed);
+    assertMarksHaveLength(300);
+
+    MutateRequest.Builder inPlace = mark(WRITER + 2, 1);
+    inPlace.getMarkPendingBuilder().getWriteBuilder().setLength(300);
+    machine.execute(inPlace);
+    assertThat(PendingWrites.visibleLength(inode())).isEqualTo(301);
+  }
+
+  @Test
   void a_held_format_version_keeps_the_marks_of_the_previous_release() throws Exception {
     machine.countsMarkedAppends = false;
     markAppends(WRITER, 1, 2);
