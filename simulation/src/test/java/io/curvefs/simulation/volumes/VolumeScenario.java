@@ -56,6 +56,13 @@ public final class VolumeScenario {
   private static final int DIRECTORIES = 3;
   private static final int HEALTHY_STEPS = 2;
   private static final int FILLER_SECTORS = 1024;
+
+  /**
+   * The size of a file whose removal makes room after the faults, when dead hosts may hold the
+   * rest.
+   */
+  private static final int BALLAST_SECTORS = 4096;
+
   private static final Duration SECOND = Duration.ofSeconds(1);
 
   private final Simulation simulation;
@@ -96,7 +103,7 @@ public final class VolumeScenario {
         new SimulatedCluster(
             simulation, new SimulatedNetwork(simulation), new SimulatedBucket(simulation), config);
     admin = new AdminClient(cluster, driver);
-    blocks = random.nextInt(1024, 6144);
+    blocks = random.nextInt(1536, 6656);
     volume = ScriptedVolume.newBytes(blocks);
     files = new VolumeFiles(simulation);
   }
@@ -107,6 +114,9 @@ public final class VolumeScenario {
     StampedFile unrelated = files.newFile();
     unrelated.create(observer);
     unrelated.write(observer, 0, 64, Duration.ZERO);
+    StampedFile ballast = files.newFile();
+    ballast.create(observer);
+    ballast.write(observer, 0, BALLAST_SECTORS, Duration.ZERO);
     testbed = new VolumeTestbed(cluster, observer);
     shared = List.of(new PageCacheWorkload(testbed), new ConcurrentWriteWorkload(testbed));
     for (Workload workload : shared) {
@@ -114,6 +124,7 @@ public final class VolumeScenario {
     }
     runFaults();
     recoverWithoutOneHost();
+    checkDeallocation(ballast);
     checkSharedFiles();
 
     simulation.trace(() -> "PHASE CHECKS");
