@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.assertThatIOException;
 
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.pagecache.PageCacheContract.Flags;
+import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.simulation.SimulatedBucket;
@@ -121,8 +122,9 @@ class UnorderedWritesTest {
   }
 
   @ParameterizedTest
-  @ValueSource(booleans = {false, true})
-  void a_search_for_conflicts_that_a_mark_has_overtaken_drops_no_synced_data(boolean wasLate) {
+  @CsvSource({"false, false", "true, false", "false, true", "true, true"})
+  void a_search_for_conflicts_that_a_mark_has_overtaken_drops_no_synced_data(
+      boolean wasLate, boolean isMarkInFlight) {
     run(
         hosts -> {
           Writer one = new Writer(hosts, Storage.WRITE_BACK);
@@ -153,8 +155,28 @@ class UnorderedWritesTest {
           var unused = hosts.cluster.start(one.process(), one.file::fstat);
           hosts.cluster.until("the search has begun", isHeld::get);
           hosts.cluster.pause(Duration.ofMillis(100));
-          one.file.fsync();
+          CompletableFuture<Void> mark = new CompletableFuture<>();
+          one.host
+              .mount()
+              .traffic()
+              .holdResponses(
+                  request ->
+                      isMarkInFlight
+                          && request instanceof MutateRequest mutate
+                          && mutate.hasMarkPending(),
+                  mark);
+          CompletableFuture<Boolean> synced =
+              hosts.cluster.start(
+                  one.process(),
+                  () -> {
+                    one.file.fsync();
+                    return true;
+                  });
+          hosts.cluster.pause(Duration.ofMillis(500));
           search.complete(null);
+          hosts.cluster.pause(Duration.ofMillis(500));
+          mark.complete(null);
+          hosts.cluster.await(synced);
           hosts.settle();
           uploads.complete(null);
 

@@ -126,6 +126,18 @@ public final class CommitOrder {
     return ticket;
   }
 
+  /** Takes the place of a mark, also during a recovery, but sends none. */
+  Ticket excludeMarks() {
+    check(!isMarking(), Request.MARK);
+    marking = new Ticket(Request.MARK);
+    return marking;
+  }
+
+  boolean isMarking() {
+    assert Thread.holdsLock(lock);
+    return marking != null;
+  }
+
   /** Returns the commit that must be repeated first, if any. */
   @Nullable PendingCommit takeUnanswered() {
     assert Thread.holdsLock(lock);

@@ -287,6 +287,17 @@ public final class JournaledWrites {
         .toList();
   }
 
+  /** Waits for the mark in flight, if any, and lets no other begin until the ticket is closed. */
+  public CommitOrder.Ticket excludeMarks() throws ErrorCodeException {
+    synchronized (lock) {
+      long deadline = lock.stallDeadline();
+      while (order.isMarking()) {
+        lock.awaitChange(deadline);
+      }
+      return order.excludeMarks();
+    }
+  }
+
   /** Returns how many marks this instance has set. */
   public long marksSet() {
     synchronized (lock) {
@@ -390,17 +401,12 @@ public final class JournaledWrites {
   /**
    * Removes from the journaled blocks the data that other mounts' later changes supersede, and
    * returns whether there was any. If unacknowledged data is discarded, the file's open handles
-   * fail from then on.
-   *
-   * @param marksBefore {@link #marksSet} from before the changes were read. A later mark may have
-   *     acknowledged the abandoned blocks, so they are then left to the next comparison
+   * fail from then on. To abandon blocks, the caller must {@link #excludeMarks}, and have read the
+   * changes after the last mark.
    */
   @CanIgnoreReturnValue
-  public boolean yieldTo(LaterChanges changes, long marksBefore) {
+  public boolean yieldTo(LaterChanges changes) {
     synchronized (lock) {
-      if (!changes.abandoned().isEmpty() && marksSet != marksBefore) {
-        return false;
-      }
       boolean hasCut = conflicts.cut(changes, pending.journaledPrefix());
       if (conflicts.abandon(changes.abandoned(), changes.mtime(), pending)) {
         file.dropUndurable();

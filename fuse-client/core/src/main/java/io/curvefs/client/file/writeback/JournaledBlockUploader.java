@@ -7,6 +7,7 @@ import io.curvefs.client.file.DirtyDataRetryPolicy;
 import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.file.object.BlockSink;
 import io.curvefs.client.file.object.BlockUploader;
+import io.curvefs.client.file.object.CommitOrder;
 import io.curvefs.client.file.object.FileExtentCache;
 import io.curvefs.client.file.object.JournalCommitListener;
 import io.curvefs.client.file.object.JournalPosition;
@@ -274,12 +275,21 @@ final class JournaledBlockUploader
     if (blocks.isEmpty()) {
       return false;
     }
-    long marksBefore;
-    LaterChanges changes;
-    do { // a mark during the scan may have acknowledged the blocks
-      marksBefore = journaled.marksSet();
-      changes = new ConflictScan(store.meta(), blocks, isLate).run(inode);
-    } while (!changes.abandoned().isEmpty() && journaled.marksSet() != marksBefore);
+    long marksBefore = journaled.marksSet();
+    LaterChanges changes = new ConflictScan(store.meta(), blocks, isLate).run(inode);
+    if (changes.abandoned().isEmpty()) {
+      return yieldTo(changes, isLate);
+    }
+    CommitOrder.Ticket noMarks = journaled.excludeMarks();
+    try (noMarks) {
+      if (journaled.marksSet() != marksBefore) { // that mark may have acknowledged the blocks
+        changes = new ConflictScan(store.meta(), blocks, isLate).run(inode);
+      }
+      return yieldTo(changes, isLate);
+    }
+  }
+
+  private boolean yieldTo(LaterChanges changes, boolean isLate) throws ErrorCodeException {
     if (!changes.abandoned().isEmpty()) {
       journal()
           .setAsideUnused(
@@ -291,7 +301,7 @@ final class JournaledBlockUploader
     }
     // A program may have opened the file and written to it during the scan.
     boolean hasLost = isLate && state.isLate() && bucket.dropLate(changes.version());
-    hasLost |= journaled.yieldTo(changes, marksBefore);
+    hasLost |= journaled.yieldTo(changes);
     scheduleCommitIfDue();
     return hasLost;
   }
