@@ -230,7 +230,9 @@ public final class QuotaEnforcer {
                 inode.extras()));
     gaining.removeAll(ownersOf(inode.uid(), inode.gid(), inode.extras()));
     if (inode.uid() == 0 || (set.hasUid() && set.getUid() != inode.uid())) {
-      gaining.forEach(owner -> stateOf(owner).add(inode.quotaBytes(), 1, id));
+      for (QuotaOwner owner : gaining) {
+        stateOf(owner).chargeEvenIfFull(inode.quotaBytes(), id);
+      }
     } else {
       chargeOwners(gaining, inode.quotaBytes(), 1, id);
     }
@@ -460,8 +462,15 @@ public final class QuotaEnforcer {
       }
     }
 
-    /** Counts usage, whether it fits or not. */
-    synchronized void add(long bytes, int inodes, @Nullable InodeId file) {
+    void chargeEvenIfFull(long bytes, InodeId file) throws ErrorCodeException {
+      charge(0, 0, null); // starts the refreshes, which also prune the grown files
+      synchronized (this) {
+        add(bytes, 1, file);
+      }
+    }
+
+    @GuardedBy("this")
+    private void add(long bytes, int inodes, @Nullable InodeId file) {
       bytesUsed += bytes;
       inodesUsed += inodes;
       recentBytes += bytes;

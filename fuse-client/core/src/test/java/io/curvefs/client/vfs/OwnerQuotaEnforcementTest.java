@@ -109,6 +109,18 @@ class OwnerQuotaEnforcementTest extends OnLocalMount {
   }
 
   @Test
+  void roots_changes_of_owner_keep_the_usage_refreshed_so_that_their_records_are_dropped()
+      throws Exception {
+    InodeId file = make(ROOT, root, "file");
+    limit(USER, 100, 0);
+    double before = mount.requests("GET_QUOTAS");
+
+    chown(file, OTHER.uid());
+
+    assertThat(mount.requests("GET_QUOTAS")).isGreaterThan(before);
+  }
+
+  @Test
   void a_change_of_group_must_fit_unless_the_file_is_roots() throws Exception {
     InodeId own = make(CALLER, root, "own");
     InodeId moved = make(ROOT, root, "moved");
