@@ -86,7 +86,7 @@ public final class PendingWrites {
     }
     long pastOthers = 0;
     for (PendingWrite mark : file.getPendingList()) {
-      boolean endsWithAppends = mark.getAppendedBytes() > 0 && mark.getLength() == withAppends;
+      boolean endsWithAppends = mark.getHasAppended() && mark.getLength() == withAppends;
       if (!isMeasured(mark) && !endsWithAppends) {
         pastOthers = Math.max(pastOthers, mark.getLength() + 1);
       }

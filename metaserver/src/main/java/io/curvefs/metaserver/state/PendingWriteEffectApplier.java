@@ -83,7 +83,10 @@ record PendingWriteEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater 
         ? write.toBuilder()
             .setLength(Math.max(write.getLength(), PendingWrites.visibleLength(inode) + added))
             .build()
-        : write.toBuilder().setAppendedBytes(before.getAppendedBytes() + added).build();
+        : write.toBuilder()
+            .setAppendedBytes(before.getAppendedBytes() + added)
+            .setHasAppended(before.getAppendedBytes() > 0 || !appends.isEmpty())
+            .build();
   }
 
   /** Returns the steps that another change has followed. The next step absorbs any other. */

@@ -150,8 +150,12 @@ class PendingWriteEffectsTest {
     markAppends(WRITER, 1, 2);
     MutateRequest.Builder mixed = mark(WRITER + 1, 2);
     mixed.getMarkPendingBuilder().getWriteBuilder().setLength(300);
-    mixed.getMarkPendingBuilder().addAppendsBuilder().setSequence(2).setBytes(100);
+    mixed.getMarkPendingBuilder().addAppendsBuilder().setSequence(1).setBytes(100);
     machine.execute(mixed);
+    assertMarksHaveLength(300);
+    MutateRequest.Builder append = commit(1, 1);
+    append.getCommitBuilder().getStagedBuilder(0).setWriter(WRITER + 1).setAppendedBytes(100);
+    machine.execute(append);
     assertMarksHaveLength(300);
 
     MutateRequest.Builder inPlace = mark(WRITER + 2, 1);
