@@ -1,5 +1,6 @@
 package io.curvefs.client.mount;
 
+import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileIoProvider;
@@ -11,6 +12,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Supplier;
@@ -32,6 +34,8 @@ public final class MountProcess implements AutoCloseable {
 
   /** How long shutdown waits for an unresponsive object store or metaservers. */
   private static final Duration FLUSH_STALL_TIMEOUT = Duration.ofSeconds(60);
+
+  private static final Duration PAGE_SYNC_TIMEOUT = Duration.ofSeconds(30);
 
   private static final Duration UPLOAD_POLL_INTERVAL = Duration.ofSeconds(1);
 
@@ -155,14 +159,32 @@ public final class MountProcess implements AutoCloseable {
         if (!finalFlush.run()) {
           vfs.refuseWrites(); // no later flush is waited for
         }
+        syncMappedPages();
         MountPointOperations.detach(mountPoint);
       }
       if (!unmounted.await(GRACE.toMillis(), TimeUnit.MILLISECONDS)) {
         log.warn("files of {} are still open; I/O on them will fail", mountPoint);
-        var unused = finalFlush.run(); // the last chance for mapped pages
+        syncMappedPages();
       }
     } finally {
       close();
+    }
+  }
+
+  /**
+   * Has its own timeout, because a stalled read blocks it, but must not hold up the final flush.
+   */
+  private void syncMappedPages() {
+    try {
+      var unused =
+          AbandonableCallRunner.await(
+              "the write-back of mapped pages",
+              AbandonableCallRunner.start(
+                  "page-sync", Executors.callable(vfs::syncMappedPages, true)),
+              PAGE_SYNC_TIMEOUT);
+    } catch (IOException e) {
+      succession.state().markLostData();
+      log.error("changes to shared mappings may be lost: {}", e.getMessage());
     }
   }
 
@@ -225,7 +247,6 @@ public final class MountProcess implements AutoCloseable {
   }
 
   private void flushAll() {
-    vfs.syncMappedPages();
     for (String why : data.flushForUnmount().values()) {
       succession.state().markLostData();
       log.error("dirty data was lost in the final flush: {}", why);
