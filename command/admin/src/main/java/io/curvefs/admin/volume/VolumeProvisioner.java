@@ -381,7 +381,10 @@ public final class VolumeProvisioner {
               oldUri,
               DeviceOptions.DEFAULT.withVerifier(VolumeHeaderOperations.verifierFor(identity)));
     } catch (IOException e) {
-      return false; // the usual reason for a new URI
+      System.err.printf(
+          "curvefs: warning: the old URI does not respond here, so it is unknown whether %s is a copy: if it is, mount again on every host%n",
+          device.name());
+      return false;
     }
     try (old) {
       return !VolumeHeaderOperations.isSameStorage(device, old, identity);
