@@ -2,6 +2,7 @@ package io.curvefs.simulation;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.metaserver.state.PendingWriteRows;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.testing.Invariants;
@@ -9,6 +10,8 @@ import java.util.List;
 
 /** Checks the rows of all data groups once the workloads have finished. */
 final class RowChecker {
+  private static final int PENDING_FILES_MAX = 1000;
+
   private final Scenario scenario;
   private final SimulatedCluster cluster;
 
@@ -28,7 +31,13 @@ final class RowChecker {
   /** Every removed inode is deleted after the hosts have unmounted. */
   void checkReclaimed() throws Exception {
     int fileSystem = scenario.fileSystem().getId();
-    assertThat(isEmpty(RowKeys.pendingWrites(fileSystem))).as("no file is pending").isTrue();
+    for (RowView rows : rows()) {
+      PendingWriteRows pending = new PendingWriteRows(rows, fileSystem);
+      assertThat(pending.files(pending.scan(null, PENDING_FILES_MAX)))
+          .as("only the removed files of absent hosts are pending")
+          .allMatch(
+              file -> file.getNlink() == 0 && !file.hasTrashed() && file.getHoldersCount() > 0);
+    }
     scenario.await(
         "the trash expires",
         () ->
@@ -36,6 +45,7 @@ final class RowChecker {
                 && isEmpty(RowKeys.trashDeadlines(fileSystem))
                 && isEmpty(RowKeys.trashUsages(fileSystem)));
     scenario.await("all orphans are deleted", () -> isEmpty(RowKeys.orphans()));
+    assertThat(isEmpty(RowKeys.pendingWrites(fileSystem))).as("no file is pending").isTrue();
     checkConsistent();
   }
 
