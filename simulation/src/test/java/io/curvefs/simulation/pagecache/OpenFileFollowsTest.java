@@ -168,24 +168,21 @@ class OpenFileFollowsTest {
   }
 
   @Test
-  void a_reader_without_its_first_lease_uses_no_length_from_during_its_open() {
+  void a_new_mounts_open_waits_until_writers_wait_for_that_mount() {
     ScriptedHosts.run(
         hosts -> {
           Descriptor written = hosts.fill(hosts.add(), 1);
           Host reader = hosts.add();
-          reader
-              .mount()
-              .traffic()
-              .holdResponses(KeepOpenRequest.class::isInstance, new CompletableFuture<>());
+          CompletableFuture<Boolean> polled = new CompletableFuture<>();
+          reader.mount().traffic().holdResponses(KeepOpenRequest.class::isInstance, polled);
           CompletableFuture<Descriptor> opened = startOpen(hosts, reader);
-          hosts.cluster.pause(Duration.ofMillis(600));
-          CompletableFuture<Descriptor> unused = startOpen(hosts, reader); // fetches the attributes
-          hosts.cluster.pause(Duration.ofMillis(100));
+          hosts.cluster.pause(A_FEW_SECONDS);
 
-          writeAndSync(written, PAGE, filled(1, 1));
-          assertThat(opened).isNotDone();
+          writeAndSync(written, 0, filled(2, PAGE + 1));
+          hosts.cluster.simulation.driver().completeOnTimeout(polled, true, PROMPTLY);
 
-          assertThat(hosts.cluster.await(opened).pread(0, 2 * PAGE)).hasSize(PAGE + 1);
+          assertThat(hosts.cluster.await(opened).sendfile(0, 2 * PAGE))
+              .isEqualTo(filled(2, PAGE + 1));
         });
   }
 

@@ -159,14 +159,10 @@ final class RemoteChanges {
     }
     long widening = access.mayWriteInPlace() ? watch.addWriterInPlace() : FileWatch.COVERED;
     if (access.mayRead()) {
-      watches.awaitFirstLease(inode);
-      boolean isFirst = !watch.isRead();
+      watches.awaitFirstPoll(inode);
       boolean hasPages = keepsPages && cache.versions().mayHavePages(inode);
       widening = Math.max(widening, watch.addReader(open.cached.openedVersion(), hasPages));
       open.isWatchedReader = true;
-      if (isFirst && !watches.isCurrent(inode)) {
-        cache.invalidateAttributes(inode); // without a reader, they had the ordinary timeout
-      }
     }
     if (widening != FileWatch.COVERED) {
       watches.widen(

@@ -203,7 +203,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
                         sentAt, Duration.ofMillis(reply.getLeaseMillis()));
                 // The leader stops sending recalls to this mount as soon as its session expires.
                 long latest = Math.min(end, session.leaseEnd());
-                watches.onResponse(group, reply, attemptedAt.get(), latest);
+                watches.onResponse(session.id, group, reply, attemptedAt.get(), latest);
                 if (reply.getLeaseMillis() > 0) {
                   awaitingLease.remove(group);
                   leases.accept(session.id, group, reply.getLease(), latest);

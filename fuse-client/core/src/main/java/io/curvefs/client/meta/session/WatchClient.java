@@ -1,9 +1,11 @@
 package io.curvefs.client.meta.session;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.id.SessionId;
 import io.curvefs.proto.ChangeNotice;
 import io.curvefs.proto.KeepOpenReply;
 import io.curvefs.proto.NoticeAcknowledgement;
@@ -54,6 +56,9 @@ public final class WatchClient implements AutoCloseable {
   /** Until when each group's writers wait for this mount, on the boot clock. */
   private final Map<RaftGroupId, Long> awaitedUntil = new ConcurrentHashMap<>();
 
+  /** For each group, the last session that has received all notices in response to a poll. */
+  private final Map<RaftGroupId, SessionId> polledIn = new ConcurrentHashMap<>();
+
   private final Map<RaftGroupId, Deadline> renewalWaits = new ConcurrentHashMap<>();
 
   /** The numbers to acknowledge. A group is present while it has a request in flight. */
@@ -97,10 +102,29 @@ public final class WatchClient implements AutoCloseable {
     return until != null && until - scheduler.bootNanos() > 0;
   }
 
-  /** Waits briefly for the group's first lease, before which its leader knows no watches. */
-  public void awaitFirstLease(InodeId inode) throws ErrorCodeException {
-    if (!isCurrent(inode)) {
-      RpcFutures.await(scheduler, meta.firstLeaseAttempt(routes.groupOf(inode)));
+  /**
+   * Waits for the group's first response to a poll of this session. Until then writers may not wait
+   * for this mount, and the notices of their changes have not arrived.
+   */
+  public void awaitFirstPoll(InodeId inode) throws ErrorCodeException {
+    if (isCurrent(inode)) {
+      return;
+    }
+    Deadline deadline = meta.mutations().deadline();
+    RpcFutures.await(scheduler, meta.firstLeaseAttempt(routes.groupOf(inode)));
+    while (!sessions.current(deadline).id.equals(polledIn.get(routes.groupOf(inode)))) {
+      if (deadline.hasPassed()) {
+        throw new ErrorCodeException(
+            ErrorCode.TIMED_OUT,
+            "the leader of Raft group "
+                + routes.groupOf(inode)
+                + " has not answered this mount's polls");
+      }
+      CompletableFuture<Boolean> pause =
+          scheduler.completeOnTimeout(new CompletableFuture<>(), true, RENEWAL_CHECK_PAUSE);
+      RpcFutures.await(scheduler, pause); // unlike a plain pause, it ends if the caller is killed
+      var unused =
+          meta.firstLeaseAttempt(routes.groupOf(inode)); // a split may have replaced the group
     }
   }
 
@@ -142,7 +166,8 @@ public final class WatchClient implements AutoCloseable {
    *
    * @param leaseEnd when the lease that it renews ends
    */
-  void onResponse(RaftGroupId group, KeepOpenReply reply, long polledAt, long leaseEnd) {
+  void onResponse(
+      SessionId session, RaftGroupId group, KeepOpenReply reply, long polledAt, long leaseEnd) {
     boolean isLate = !isCurrent(group);
     for (ChangeNotice notice : reply.getNoticesList()) {
       InodeId inode = new InodeId(notice.getInode());
@@ -158,6 +183,9 @@ public final class WatchClient implements AutoCloseable {
       } else {
         acknowledge.run();
       }
+    }
+    if (!reply.getHasMoreNotices()) {
+      polledIn.put(group, session);
     }
     if (reply.getLeaseMillis() > 0 && !reply.getHasMoreNotices()) {
       awaitedUntil.put(group, leaseEnd);
