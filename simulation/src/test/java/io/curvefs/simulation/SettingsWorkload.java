@@ -1,5 +1,6 @@
 package io.curvefs.simulation;
 
+import static java.util.stream.Collectors.toSet;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.admin.support.SettingsWait;
@@ -14,6 +15,7 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 
 /**
  * Hosts change a setting, and every mount with a session must use it once the wait has succeeded.
@@ -61,7 +63,7 @@ final class SettingsWorkload implements Workload {
   }
 
   private void change(SimulatedMount mount) throws IOException {
-    boolean mustSucceed = scenario.isHealthy() && !hasSessionOfCrashedMount();
+    boolean mustSucceed = scenario.isHealthy() && !hasUnusedSession();
     List<String> warnings = new ArrayList<>();
     try (var client = mount.admin().forCommands()) {
       mount.admin().coordinate(nextChange());
@@ -89,13 +91,19 @@ final class SettingsWorkload implements Workload {
   }
 
   /**
-   * A delayed heartbeat can keep such a session beyond the recovery, and the wait then names it.
+   * A delayed heartbeat can keep a crashed mount's session beyond the recovery, and a repeated
+   * request can open one that no mount uses. The wait then names it.
    */
-  private boolean hasSessionOfCrashedMount() {
-    return mounts.stream()
-        .filter(mount -> !mount.process().isAlive())
-        .anyMatch(
-            mount -> scenario.cluster().tables().isLive(mount.meta().pendingWrites().session()));
+  private boolean hasUnusedSession() {
+    Set<String> hosts = mounts.stream().map(mount -> mount.process().name()).collect(toSet());
+    Set<Integer> used =
+        mounts.stream()
+            .filter(mount -> mount.process().isAlive())
+            .map(mount -> mount.meta().pendingWrites().session())
+            .collect(toSet());
+    hosts.remove(scenario.observer().process().name()); // it has further mounts, and never crashes
+    return scenario.cluster().tables().sessions().stream()
+        .anyMatch(session -> hosts.contains(session.getHost()) && !used.contains(session.getId()));
   }
 
   @Override

@@ -9,7 +9,6 @@ import io.curvefs.id.InodeId;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.DataMount;
-import io.curvefs.simulation.Journals;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedMount;
 import io.curvefs.simulation.SplitChecker;
@@ -71,10 +70,9 @@ final class Programs {
     }
   }
 
-  /** A mapped writer's merge can wait for slow uplinks for longer than a host's short timeout. */
+  /** A mapped writer's merge over a slow or distant link can outlast a host's short timeout. */
   private boolean mayAwaitSlowUploads(ErrorCodeException failure) {
     return !testbed.writesInPlace()
-        && Journals.areUsedBy(simulation.seed())
         && String.valueOf(failure.getMessage()).contains("still flushing its mapping");
   }
 
