@@ -1,6 +1,5 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileIoProvider;
@@ -12,7 +11,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Supplier;
@@ -35,8 +33,6 @@ public final class MountProcess implements AutoCloseable {
   /** How long shutdown waits for an unresponsive object store or metaservers. */
   private static final Duration FLUSH_STALL_TIMEOUT = Duration.ofSeconds(60);
 
-  private static final Duration PAGE_SYNC_TIMEOUT = Duration.ofSeconds(30);
-
   private static final Duration UPLOAD_POLL_INTERVAL = Duration.ofSeconds(1);
 
   private final MountResources resources;
@@ -46,6 +42,13 @@ public final class MountProcess implements AutoCloseable {
   private final MountTable.MountEntry entry;
   private final FileIoProvider data;
   private final UnmountFlusher finalFlush;
+
+  /**
+   * Is separate, because a stalled read blocks it, and the final flush must not be abandoned with
+   * it.
+   */
+  private final UnmountFlusher pageSync;
+
   private final Vfs vfs;
   private final MountWarmupController warmup;
   private final CountDownLatch unmounted = new CountDownLatch(1);
@@ -84,6 +87,9 @@ public final class MountProcess implements AutoCloseable {
     this.permanentFailure = permanentFailure;
     this.finalFlush =
         new UnmountFlusher(this::flushAll, writeBuffer::bytesUsed, FLUSH_STALL_TIMEOUT);
+    this.pageSync =
+        new UnmountFlusher(
+            vfs::syncMappedPages, vfs.pageCache().io()::writeBacks, FLUSH_STALL_TIMEOUT);
   }
 
   /** Tells the supervisor, if there is one, that the startup is complete. */
@@ -171,20 +177,9 @@ public final class MountProcess implements AutoCloseable {
     }
   }
 
-  /**
-   * Has its own timeout, because a stalled read blocks it, but must not hold up the final flush.
-   */
   private void syncMappedPages() {
-    try {
-      var unused =
-          AbandonableCallRunner.await(
-              "the write-back of mapped pages",
-              AbandonableCallRunner.start(
-                  "page-sync", Executors.callable(vfs::syncMappedPages, true)),
-              PAGE_SYNC_TIMEOUT);
-    } catch (IOException e) {
+    if (!pageSync.run()) {
       succession.state().markLostData();
-      log.error("changes to shared mappings may be lost: {}", e.getMessage());
     }
   }
 

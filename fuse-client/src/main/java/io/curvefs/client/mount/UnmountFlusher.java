@@ -17,19 +17,19 @@ final class UnmountFlusher {
   private static final Logger log = LoggerFactory.getLogger(UnmountFlusher.class);
 
   private final Runnable flush;
-  private final LongSupplier dirtyBytes;
+  private final LongSupplier progress;
   private final Duration stallTimeout;
   private volatile boolean isAbandoned;
 
   /**
    * Creates the flush.
    *
-   * @param stallTimeout how long the amount of dirty data may stay unchanged before the flush is
-   *     abandoned
+   * @param progress changes while the flush advances, as the amount of dirty data does
+   * @param stallTimeout how long that may stay unchanged before the flush is abandoned
    */
-  UnmountFlusher(Runnable flush, LongSupplier dirtyBytes, Duration stallTimeout) {
+  UnmountFlusher(Runnable flush, LongSupplier progress, Duration stallTimeout) {
     this.flush = flush;
-    this.dirtyBytes = dirtyBytes;
+    this.progress = progress;
     this.stallTimeout = stallTimeout;
   }
 
@@ -38,14 +38,14 @@ final class UnmountFlusher {
    * do not wait.
    */
   boolean run() {
-    long before = dirtyBytes.getAsLong();
+    long before = progress.getAsLong();
     CompletableFuture<Boolean> done =
         AbandonableCallRunner.start("final-flush", Executors.callable(flush, true));
     while (!isAbandoned) {
       try {
         return AbandonableCallRunner.await("the final flush", done, stallTimeout);
       } catch (AbandonableCallRunner.WorkTimeoutException e) {
-        long now = dirtyBytes.getAsLong();
+        long now = progress.getAsLong();
         if (now == before) {
           isAbandoned = true;
           log.error(

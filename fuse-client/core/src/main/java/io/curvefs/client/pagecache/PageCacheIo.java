@@ -9,9 +9,11 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.concurrent.atomic.LongAdder;
 
 /** Serves the kernel's reads and writes so that they leave no wrong page cached. Thread-safe. */
 public final class PageCacheIo {
+  private final LongAdder writeBacks = new LongAdder();
   private final Kernel kernel;
   private final KernelActionExecutor executor;
   private final VersionTable versions;
@@ -115,6 +117,12 @@ public final class PageCacheIo {
       throws IOException {
     handle.file().record(KernelFileState::onWriteBack);
     handle.file().runningWrite.writeBack(offset, pages, store);
+    writeBacks.increment();
+  }
+
+  /** Returns how often {@link #writeBack} has stored pages. */
+  public long writeBacks() {
+    return writeBacks.sum();
   }
 
   /** Records an append that the kernel may cache at this offset, before its commit places it. */
