@@ -16,6 +16,10 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -40,6 +44,8 @@ import picocli.CommandLine.Spec;
     footerHeading = "%nMount options (-o) and their defaults:%n")
 public final class MountCommand implements Callable<Integer> {
   private static final Logger log = LoggerFactory.getLogger(MountCommand.class);
+
+  private static final long STARTUP_WAIT_SECONDS = 60;
 
   @Parameters(
       index = "0",
@@ -95,16 +101,20 @@ public final class MountCommand implements Callable<Integer> {
   @Override
   public Integer call() throws Exception {
     SupervisorLink supervisor = SupervisorLink.connect();
+    CompletableFuture<MountProcess> started = new CompletableFuture<>();
+    Thread stop = new Thread(() -> stop(started), "stop");
     MountProcess mount;
     try {
-      mount = start(supervisor);
+      mount = start(supervisor, () -> Runtime.getRuntime().addShutdownHook(stop));
+      started.complete(mount);
     } catch (IOException | IllegalArgumentException e) {
       if (supervisor != null) {
         supervisor.reportFailure(String.valueOf(e.getMessage()));
       }
       throw e;
+    } finally {
+      started.cancel(false); // has an effect only if the start has failed
     }
-    Runtime.getRuntime().addShutdownHook(new Thread(() -> stop(mount), "stop"));
     if (!foreground) {
       mount.leaveWorkingDirectory();
     }
@@ -124,7 +134,8 @@ public final class MountCommand implements Callable<Integer> {
     return 0;
   }
 
-  private MountProcess start(@Nullable SupervisorLink supervisor) throws IOException {
+  private MountProcess start(@Nullable SupervisorLink supervisor, Runnable onServing)
+      throws IOException {
     CrashPoint.armed()
         .ifPresent(where -> log.warn("fault injection: this mount will crash at {}", where));
     if (readOnly) {
@@ -137,7 +148,7 @@ public final class MountCommand implements Callable<Integer> {
             HomeDirectory.current());
     MountSourceAddress source = MountSourceAddress.parse(spec);
     boolean isFirst = supervisor == null || !supervisor.hasState();
-    LauncherNotifier notifier = new LauncherNotifier(!foreground && isFirst, supervisor);
+    LauncherNotifier notifier = new LauncherNotifier(!foreground && isFirst, supervisor, onServing);
     PrometheusMeterRegistry registry = new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
     WorkerSuccession succession =
         takesOver
@@ -155,8 +166,14 @@ public final class MountCommand implements Callable<Integer> {
    * @param isAwaited whether a launcher is waiting for the line "mounted"
    * @param supervisor passes them on to {@code curvefs upgrade}
    */
-  private record LauncherNotifier(boolean isAwaited, @Nullable SupervisorLink supervisor)
+  private record LauncherNotifier(
+      boolean isAwaited, @Nullable SupervisorLink supervisor, Runnable onServing)
       implements MountStartup.StartupListener {
+    @Override
+    public void beforeServing() {
+      onServing.run();
+    }
+
     @Override
     public void onProgress() {
       if (isAwaited) {
@@ -178,9 +195,12 @@ public final class MountCommand implements Callable<Integer> {
     }
   }
 
-  private static void stop(MountProcess mount) {
+  /** Waits for the rest of the startup, during which programs can already write. */
+  private static void stop(Future<MountProcess> started) {
     try {
-      mount.stop();
+      started.get(STARTUP_WAIT_SECONDS, TimeUnit.SECONDS).stop();
+    } catch (CancellationException e) {
+      // The startup has failed, and has reported that.
     } catch (Exception e) { // the process exits anyway
       log.error("the mount did not shut down cleanly", e);
     }

@@ -6,15 +6,19 @@ import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Python;
 import io.curvefs.e2e.fixture.SharedCluster;
+import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
 
 /** SIGTERM to a mount whose programs keep writing. */
 @Timeout(300)
@@ -43,6 +47,16 @@ class SigtermTest {
       def store_again():
           for mapped in maps:
               mapped[5:] = b'later'
+      """;
+
+  private static final String LEASE =
+      """
+      import fcntl, signal
+      signal.signal(signal.SIGIO, signal.SIG_IGN)
+      def lease(path):
+          file = os.open(path, os.O_WRONLY)
+          fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+          return file
       """;
 
   @Test
@@ -79,5 +93,31 @@ class SigtermTest {
       }
     }
     assertThat(lostBytes).containsOnly(0L);
+  }
+
+  @Test
+  void a_mount_that_serves_but_has_not_finished_starting_flushes_too(@TempDir Path directory)
+      throws IOException {
+    Path configuration = Files.createFile(directory.resolve("updatedb.conf"));
+    Mount mount =
+        SharedCluster.get()
+            .unmounted(SharedCluster.newFileSystem(Storage.BUCKET), "mount_wait=120");
+    mount.addEnvironment("CURVEFS_UPDATEDB_CONF=" + configuration);
+    try (Python program = new Python(WRITERS + LEASE)) {
+      program.run("leased = lease('%s')".formatted(configuration)); // the mount's open of it waits
+      CompletableFuture<Shell.Result> launched = CompletableFuture.supplyAsync(mount::tryMount);
+      Await.until("the mount appears", Duration.ofSeconds(120), mount::isMounted);
+      program.run("store('%s')".formatted(mount.path("array")));
+      ProcessHandle supervisor = mount.supervisor();
+
+      supervisor.destroy();
+      program.run("time.sleep(1); os.close(leased)");
+      Mount.awaitEnd(supervisor);
+      var unused = launched.join();
+
+      mount.mount();
+      assertThat(Files.readString(mount.path("array"))).startsWith("early");
+      mount.unmount();
+    }
   }
 }

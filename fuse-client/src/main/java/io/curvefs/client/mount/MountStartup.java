@@ -92,6 +92,9 @@ public final class MountStartup {
 
     /** Reports, in one line, an option that was accepted but does not have its stated effect. */
     void warning(String line);
+
+    /** Called just before programs can write to the mount, while the startup still continues. */
+    void beforeServing();
   }
 
   /** The memory for file data, and the back end that uses it. */
@@ -221,6 +224,7 @@ public final class MountStartup {
             localLocks,
             MountIdentity.fixedOptions(options)),
         fuse);
+    listener.beforeServing();
     fuse.start();
     if (!options.keepsUpdatedbConf()) {
       UpdatedbExclusion.addTo(UpdatedbExclusion.file());
