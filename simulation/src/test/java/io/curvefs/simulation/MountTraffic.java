@@ -35,6 +35,7 @@ public final class MountTraffic implements Network {
   private final Map<Long, List<Received>> unacknowledged = new HashMap<>();
   private final Map<Long, Long> uploadAwaitedUntil = new HashMap<>();
   private Function<MessageLite, CompletableFuture<?>> gate = MountTraffic::open;
+  private Predicate<MessageLite> isLost = request -> false;
   private int requests;
   private int notices;
 
@@ -68,6 +69,11 @@ public final class MountTraffic implements Network {
   public void holdResponses(Predicate<MessageLite> matches, CompletableFuture<?> released) {
     Function<MessageLite, CompletableFuture<?>> earlier = gate;
     gate = request -> matches.test(request) ? released : earlier.apply(request);
+  }
+
+  /** Lets no matching request reach a server, or end. */
+  public void loseRequests(Predicate<MessageLite> matches) {
+    isLost = matches;
   }
 
   private static CompletableFuture<?> open(MessageLite request) {
@@ -174,6 +180,9 @@ public final class MountTraffic implements Network {
           MessageLite request,
           Class<T> type,
           Duration timeout) {
+        if (isLost.test(request)) {
+          return new CompletableFuture<>();
+        }
         onRequest(request);
         recordUploadWaits(request, timeout);
         return rpc.call(address, method, request, type, timeout)

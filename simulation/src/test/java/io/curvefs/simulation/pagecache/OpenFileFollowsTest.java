@@ -186,6 +186,28 @@ class OpenFileFollowsTest {
         });
   }
 
+  @Test
+  void a_first_reader_without_a_lease_uses_no_length_from_before_its_open() {
+    ScriptedHosts.run(
+        hosts -> {
+          Host writer = hosts.add();
+          hosts.fill(writer, 1).close();
+          Descriptor log = writer.open(hosts.file, Flags.O_WRONLY_APPEND);
+          Host reader = hosts.add();
+          reader.open(hosts.file, Flags.O_WRONLY_APPEND); // so the kernel may cache the length
+          hosts.openAndRead(reader, hosts.file).close();
+          hosts.settle();
+          reader.mount().traffic().loseRequests(KeepOpenRequest.class::isInstance);
+          hosts.cluster.pause(LEASE.plus(A_FEW_SECONDS));
+
+          Descriptor read = reader.open(hosts.file, Flags.O_RDONLY);
+          assertThat(hosts.timeOf(() -> writeAndSync(log, PAGE, filled(2, 1))))
+              .isLessThan(PROMPTLY);
+
+          assertThat(read.pread(0, 2 * PAGE)).hasSize(PAGE + 1);
+        });
+  }
+
   @ParameterizedTest
   @EnumSource
   void a_background_commit_reaches_an_open_mapping(Storage storage) {

@@ -160,9 +160,13 @@ final class RemoteChanges {
     long widening = access.mayWriteInPlace() ? watch.addWriterInPlace() : FileWatch.COVERED;
     if (access.mayRead()) {
       watches.awaitFirstPoll(inode);
+      boolean isFirst = !watch.isRead();
       boolean hasPages = keepsPages && cache.versions().mayHavePages(inode);
       widening = Math.max(widening, watch.addReader(open.cached.openedVersion(), hasPages));
       open.isWatchedReader = true;
+      if (isFirst && !watches.isCurrent(inode)) {
+        cache.invalidateAttributes(inode); // without a reader, they had the ordinary timeout
+      }
     }
     if (widening != FileWatch.COVERED) {
       watches.widen(
