@@ -33,6 +33,12 @@ public final class MountProcess implements AutoCloseable {
   /** How long shutdown waits for an unresponsive object store or metaservers. */
   private static final Duration FLUSH_STALL_TIMEOUT = Duration.ofSeconds(60);
 
+  /**
+   * Other files' pages count as progress, and the last flush must precede systemd's SIGKILL after 5
+   * minutes.
+   */
+  private static final int PAGE_SYNC_TIMEOUTS_MAX = 3;
+
   private static final Duration UPLOAD_POLL_INTERVAL = Duration.ofSeconds(1);
 
   private final MountResources resources;
@@ -86,10 +92,17 @@ public final class MountProcess implements AutoCloseable {
     this.leaveBacklog = leaveBacklog;
     this.permanentFailure = permanentFailure;
     this.finalFlush =
-        new UnmountFlusher(this::flushAll, writeBuffer::bytesUsed, FLUSH_STALL_TIMEOUT);
+        new UnmountFlusher(
+            "data that was written but not yet fsynced or closed",
+            this::flushAll,
+            writeBuffer::bytesUsed,
+            FLUSH_STALL_TIMEOUT);
     this.pageSync =
         new UnmountFlusher(
-            vfs::syncMappedPages, vfs.pageCache().io()::writeBacks, FLUSH_STALL_TIMEOUT);
+            "data that was stored in a shared mapping but not yet synced",
+            vfs::syncMappedPages,
+            vfs.pageCache().io()::writeBacks,
+            FLUSH_STALL_TIMEOUT);
   }
 
   /** Tells the supervisor, if there is one, that the startup is complete. */
@@ -178,7 +191,7 @@ public final class MountProcess implements AutoCloseable {
   }
 
   private void syncMappedPages() {
-    if (!pageSync.run()) {
+    if (!pageSync.run(PAGE_SYNC_TIMEOUTS_MAX)) {
       succession.state().markLostData();
     }
   }

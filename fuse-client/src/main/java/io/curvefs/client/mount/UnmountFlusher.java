@@ -16,6 +16,7 @@ import org.slf4j.LoggerFactory;
 final class UnmountFlusher {
   private static final Logger log = LoggerFactory.getLogger(UnmountFlusher.class);
 
+  private final String data;
   private final Runnable flush;
   private final LongSupplier progress;
   private final Duration stallTimeout;
@@ -24,10 +25,12 @@ final class UnmountFlusher {
   /**
    * Creates the flush.
    *
+   * @param data what it flushes, for the log
    * @param progress changes while the flush advances, as the amount of dirty data does
    * @param stallTimeout how long that may stay unchanged before the flush is abandoned
    */
-  UnmountFlusher(Runnable flush, LongSupplier progress, Duration stallTimeout) {
+  UnmountFlusher(String data, Runnable flush, LongSupplier progress, Duration stallTimeout) {
+    this.data = data;
     this.flush = flush;
     this.progress = progress;
     this.stallTimeout = stallTimeout;
@@ -38,19 +41,26 @@ final class UnmountFlusher {
    * do not wait.
    */
   boolean run() {
+    return run(Long.MAX_VALUE);
+  }
+
+  /** Like {@link #run()}, but gives up after so many stall timeouts even if there is progress. */
+  boolean run(long timeoutsMax) {
     long before = progress.getAsLong();
     CompletableFuture<Boolean> done =
         AbandonableCallRunner.start("final-flush", Executors.callable(flush, true));
-    while (!isAbandoned) {
+    for (long timeouts = 1; !isAbandoned; timeouts++) {
       try {
         return AbandonableCallRunner.await("the final flush", done, stallTimeout);
       } catch (AbandonableCallRunner.WorkTimeoutException e) {
         long now = progress.getAsLong();
-        if (now == before) {
+        if (now == before || timeouts >= timeoutsMax) {
           isAbandoned = true;
           log.error(
-              "the final flush made no progress for {} s: data that was written but not yet fsynced or closed is lost",
-              stallTimeout.toSeconds());
+              "the final flush {} {} s: {} is lost",
+              now == before ? "made no progress for" : "has not ended within",
+              stallTimeout.toSeconds() * (now == before ? 1 : timeouts),
+              data);
         }
         before = now;
       } catch (IOException e) {

@@ -15,7 +15,19 @@ class UnmountFlusherTest {
 
   @Test
   void a_flush_that_makes_no_progress_is_given_up() {
-    assertThat(new UnmountFlusher(store::join, () -> 100, Duration.ofMillis(10)).run()).isFalse();
+    assertThat(new UnmountFlusher("data", store::join, () -> 100, Duration.ofMillis(10)).run())
+        .isFalse();
+    store.complete(true);
+  }
+
+  @Test
+  void a_flush_with_a_limit_is_given_up_although_it_makes_progress() {
+    AtomicLong pages = new AtomicLong();
+    UnmountFlusher flusher =
+        new UnmountFlusher("data", store::join, pages::incrementAndGet, Duration.ofMillis(10));
+
+    assertThat(flusher.run(3)).isFalse();
+    assertThat(pages).hasValue(4);
     store.complete(true);
   }
 
@@ -29,6 +41,7 @@ class UnmountFlusherTest {
           }
           return dirty.get();
         };
-    assertThat(new UnmountFlusher(store::join, shrinking, Duration.ofMillis(10)).run()).isTrue();
+    assertThat(new UnmountFlusher("data", store::join, shrinking, Duration.ofMillis(10)).run())
+        .isTrue();
   }
 }
