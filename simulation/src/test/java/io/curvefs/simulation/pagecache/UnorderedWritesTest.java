@@ -12,7 +12,9 @@ import io.curvefs.client.pagecache.PageCacheContract.Flags;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.runtime.simulation.SimulatedProcess;
+import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedBucket;
+import io.curvefs.simulation.SimulatedMount;
 import io.curvefs.simulation.pagecache.ScriptedHosts.Host;
 import io.curvefs.simulation.pagecache.ScriptedHosts.Storage;
 import java.io.IOException;
@@ -181,6 +183,26 @@ class UnorderedWritesTest {
           uploads.complete(null);
 
           assertThat(Arrays.mismatch(other.pread(0, BYTES), filled(2, BYTES))).isEqualTo(-1);
+        });
+  }
+
+  @Test
+  void on_a_volume_a_page_that_a_write_has_replaced_whole_is_merged_when_it_is_mapped() {
+    ScriptedHosts.run(
+        Storage.VOLUME,
+        false,
+        hosts -> {
+          // Without leases, all bytes of a write count as changed, as with O_WRONLY.
+          Descriptor mapped =
+              hosts.fill(hosts.add(SimulatedMount.options(false, Scenario.LIVENESS_BOUND)), 1);
+          Descriptor other = hosts.add().open(hosts.file, Flags.O_RDWR);
+          hosts.settle();
+
+          mapped.mmap().store(0, filled(2, 1));
+          writeAndSync(other, 1, filled(3, 1));
+          mapped.fsync();
+
+          assertThat(other.pread(0, 3)).containsExactly(2, 3, 1);
         });
   }
 

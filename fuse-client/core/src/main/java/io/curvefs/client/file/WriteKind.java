@@ -5,6 +5,9 @@ public enum WriteKind {
   /** All its bytes count as changed. */
   PLAIN,
 
+  /** Like {@link #PLAIN}, but the kernel keeps the data, which a mapped page may repeat later. */
+  CACHED,
+
   /** A write(2) of a program that can read the range, on a mount that knows of all syncs so far. */
   REWRITE,
 

@@ -326,16 +326,18 @@ public final class FileRequests {
       return new Written(at, bytes - src.remaining());
     }
     long at = write.offset;
-    // Reads from the kernel's cache are not seen, so any descriptor that can read may have.
-    WriteKind kind =
-        write.usesPageCache && handle.isMappable()
-            ? files.remoteChanges.kindOfRewrite(files.get(write.handle).data)
-            : WriteKind.PLAIN;
-    if (kind == WriteKind.PLAIN) {
+    if (!write.usesPageCache) {
       return new Written(at, vfs.writes().write(write.handle, at, src));
     }
+    // Reads from the kernel's cache are not seen, so any descriptor that can read may have.
+    WriteKind kind =
+        handle.isMappable()
+            ? files.remoteChanges.kindOfRewrite(files.get(write.handle).data)
+            : WriteKind.CACHED;
     int bytes = vfs.writes().write(write.handle, at, src, kind);
-    files.remoteChanges.afterRewrite(write.inode, at, at + bytes);
+    if (kind != WriteKind.CACHED) {
+      files.remoteChanges.afterRewrite(write.inode, at, at + bytes);
+    }
     return new Written(at, bytes);
   }
 

@@ -113,12 +113,12 @@ final class RemoteChanges {
   WriteKind kindOfRewrite(FileIo data) {
     InodeId inode = data.inode();
     if (watches.watchOf(inode) == null) {
-      return WriteKind.PLAIN;
+      return WriteKind.CACHED;
     }
     if (!watches.isCurrent(inode)) {
-      return data.isInBucket() ? WriteKind.UNWATCHED : WriteKind.PLAIN;
+      return data.isInBucket() ? WriteKind.UNWATCHED : WriteKind.CACHED;
     }
-    return notices.isLate(inode) ? WriteKind.PLAIN : WriteKind.REWRITE;
+    return notices.isLate(inode) ? WriteKind.CACHED : WriteKind.REWRITE;
   }
 
   /** Drops the pages of a write that may repeat bytes which another host has changed already. */

@@ -380,7 +380,7 @@ final class ServedExtents {
   /** A write(2) repeats nothing in a range that this host was never served. */
   private static boolean replaces(WriteKind kind, Entry entry, boolean mayBeServed) {
     return switch (kind) {
-      case PLAIN -> true;
+      case PLAIN, CACHED -> true;
       case REWRITE, UNWATCHED ->
           entry.isSynced || (entry.base.slice() == null && entry.since != DIRTY && !mayBeServed);
       case MAPPED -> false;
