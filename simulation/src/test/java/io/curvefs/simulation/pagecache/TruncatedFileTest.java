@@ -60,6 +60,38 @@ class TruncatedFileTest {
         });
   }
 
+  @Test
+  void an_open_does_not_rely_on_a_reset_from_before_a_further_truncation() {
+    ScriptedCluster.run(
+        1,
+        cluster -> {
+          InodeId file = cluster.create(InodeId.ROOT, "file", FileType.REGULAR);
+          SimulatedMount here = cluster.mount(cluster.simulation.driver(), false);
+          kernel = new SimulatedKernel(here.process(), false, this::receiveRequest);
+          vfs = new DataMount(here, kernel).vfs();
+          SimulatedMount there = cluster.mount(cluster.simulation.driver(), true);
+          Vfs otherVfs = new DataMount(there).vfs();
+          Descriptor writer =
+              new SimulatedKernel(there.process(), false, () -> otherVfs)
+                  .open(file, Flags.O_RDWR, false);
+          writer.pwrite(0, new byte[2 * PAGE]);
+          writer.fsync();
+          Descriptor slow = kernel.open(file, Flags.O_RDONLY, false);
+          requestDelays.add(Duration.ofMillis(1700)); // its page lock holds up the first reset
+          cluster.start(here.process(), () -> slow.pread(PAGE, 1));
+          cluster.pause(Duration.ofMillis(100));
+          writer.ftruncate(PAGE);
+          cluster.start(here.process(), () -> kernel.open(file, Flags.O_RDONLY, true));
+          cluster.pause(Duration.ofMillis(100));
+          writer.ftruncate(100);
+
+          Descriptor reader = kernel.open(file, Flags.O_RDONLY, true);
+
+          assertThat(reader.isDirect).isFalse();
+          assertThat(kernel.inode(file).length()).isEqualTo(100);
+        });
+  }
+
   /** A reset has the file open for writing, so one that overlaps an execve(2) causes ETXTBSY. */
   @Test
   void an_open_that_has_waited_for_a_reset_starts_no_other() {

@@ -228,7 +228,14 @@ final class KernelFileState {
       return NOTHING;
     }
     FollowUp refuse = () -> hasShrunk.getAsBoolean() ? List.of(REFUSE) : NOTHING;
-    return List.of(START_RESET, new Attempt(AWAIT_RESET, () -> NOTHING, refuse));
+    Attempt await = new Attempt(AWAIT_RESET, () -> NOTHING, refuse);
+    // A reset that is already running may have fetched an older length.
+    FollowUp repeat = () -> hasShrunk.getAsBoolean() ? List.of(START_RESET, await) : NOTHING;
+    return List.of(
+        new Attempt(
+            START_RESET,
+            () -> List.of(await),
+            () -> List.of(new Attempt(AWAIT_RESET, repeat, refuse))));
   }
 
   private boolean isTooLongFor(long openedVersion, long openedLength) {

@@ -66,9 +66,13 @@ class PageCacheTest {
 
   private boolean openLowersLength(Attributes now) {
     CachedFile file = cache.open(FILE, now, null).file();
-    return file.withState(
-            state -> state.onOpenEnding(now.dataVersion(), now.length(), false, () -> false))
-        .contains(KernelAction.Step.START_RESET);
+    return file
+        .withState(state -> state.onOpenEnding(now.dataVersion(), now.length(), false, () -> false))
+        .stream()
+        .anyMatch(
+            action ->
+                action instanceof KernelAction.Attempt attempt
+                    && attempt.action().equals(KernelAction.Step.START_RESET));
   }
 
   @AfterEach
