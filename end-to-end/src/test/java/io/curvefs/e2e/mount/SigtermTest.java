@@ -106,7 +106,7 @@ class SigtermTest {
     try (Python program = new Python(WRITERS + LEASE)) {
       program.run("leased = lease('%s')".formatted(configuration)); // the mount's open of it waits
       CompletableFuture<Shell.Result> launched = CompletableFuture.supplyAsync(mount::tryMount);
-      Await.until("the mount appears", Duration.ofSeconds(120), mount::isMounted);
+      Await.until("the mount appears", Duration.ofMinutes(2), mount::isMounted);
       program.run("store('%s')".formatted(mount.path("array")));
       ProcessHandle supervisor = mount.supervisor();
 
