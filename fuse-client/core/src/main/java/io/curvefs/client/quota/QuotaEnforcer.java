@@ -217,6 +217,11 @@ public final class QuotaEnforcer {
    * source all the same.
    */
   public void chargeOwnerChange(SetAttributesOrBuilder set) throws ErrorCodeException {
+    chargeOwnerChange(set, /* rootMayExceed= */ true);
+  }
+
+  private void chargeOwnerChange(SetAttributesOrBuilder set, boolean rootMayExceed)
+      throws ErrorCodeException {
     if (!(set.hasUid() || set.hasGid()) || !meta.fileSystem().getOwnerQuotas()) {
       return;
     }
@@ -229,7 +234,8 @@ public final class QuotaEnforcer {
                 set.hasGid() ? set.getGid() : inode.gid(),
                 inode.extras()));
     gaining.removeAll(ownersOf(inode.uid(), inode.gid(), inode.extras()));
-    if (inode.uid() == 0 || (set.hasUid() && set.getUid() != inode.uid())) {
+    boolean needsRoot = inode.uid() == 0 || (set.hasUid() && set.getUid() != inode.uid());
+    if (rootMayExceed && needsRoot) {
       for (QuotaOwner owner : gaining) {
         stateOf(owner).chargeEvenIfFull(inode.quotaBytes(), id);
       }
@@ -245,7 +251,8 @@ public final class QuotaEnforcer {
           SetAttributes.newBuilder()
               .setInode(directory.value())
               .setUid(wanted.getUid())
-              .setGid(wanted.getGid()));
+              .setGid(wanted.getGid()),
+          /* rootMayExceed= */ false);
     }
   }
 
