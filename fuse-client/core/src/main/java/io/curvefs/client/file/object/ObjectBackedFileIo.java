@@ -160,7 +160,14 @@ public final class ObjectBackedFileIo implements FileIo {
     committed = appendsEnd == 0 ? store.namespace().lastKnown(inode) : committed;
     chunks.requireVersion(committed.dataVersion());
     long length = Math.max(committed.length(), Math.max(uncommittedEnd, appendsEnd));
-    return reader.read(stream, offset, dst, length, appendsEnd > 0);
+    int start = dst.position();
+    int count = reader.read(stream, offset, dst, length, appendsEnd > 0);
+    if (appendsEnd > 0 && overlay.hasMovedAppends()) {
+      // Later appends may have covered the end of one that moved during the read. This happens only
+      // once, because no read uses provisional offsets after a move.
+      return readWithPlacedAppends(stream, offset, dst.position(start));
+    }
+    return count;
   }
 
   /** See {@link WriteOverlay#shownAppendsEnd}. A commit that is ending is no other appender. */

@@ -346,12 +346,13 @@ public final class WriteOverlay {
     return endsLine;
   }
 
-  boolean hasMovedAppends() {
-    assert Thread.holdsLock(lock);
-    return hasMovedAppends;
-  }
-
   // ---- for readers ----
+
+  boolean hasMovedAppends() {
+    synchronized (lock) {
+      return hasMovedAppends;
+    }
+  }
 
   boolean hasHadData() {
     return hasHadData;
