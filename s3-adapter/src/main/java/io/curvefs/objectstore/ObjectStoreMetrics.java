@@ -39,6 +39,7 @@ public final class ObjectStoreMetrics {
   private final LongAdder errors = new LongAdder();
   private final LongAdder bytesSent = new LongAdder();
   private final LongAdder bytesReceived = new LongAdder();
+  private final LongAdder unverified = new LongAdder();
   private final LongAdder outages = new LongAdder();
   private final TransferTime downloads = new TransferTime(System::nanoTime);
   private final RecentFailure failedAttempt = new RecentFailure(System::nanoTime);
@@ -159,6 +160,15 @@ public final class ObjectStoreMetrics {
   /** Counts received bytes of an object. */
   public void received(long bytes) {
     bytesReceived.add(bytes);
+  }
+
+  /** Counts the read of a whole object that has lost its checksum. */
+  public void countUnverified() {
+    unverified.increment();
+  }
+
+  public long unverifiedReads() {
+    return unverified.sum();
   }
 
   /** Returns the time spent receiving the bodies of GETs, after their headers. */

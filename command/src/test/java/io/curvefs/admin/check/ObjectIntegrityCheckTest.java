@@ -95,6 +95,25 @@ class ObjectIntegrityCheckTest extends InspectionFixture {
   }
 
   @Test
+  void an_object_without_a_checksum_is_not_said_to_match_one() throws IOException {
+    byte[] content = random(1, 900);
+    Path object = fileOf(keysOf(write(root, "file", content)).get(0));
+    write(root, "other", random(2, 900));
+    assertThat(curvefs("fsck", fileSystem, "--read").out())
+        .contains("matches its checksum")
+        .doesNotContain("no checksum");
+
+    Files.delete(object); // with the attributes that hold its user metadata
+    Files.write(object, content);
+
+    assertThat(curvefs("fsck", fileSystem, "--read").out())
+        .contains("1 objects have no checksum")
+        .doesNotContain("matches its checksum");
+    JsonNode json = curvefs("fsck", fileSystem, "--read", "--json").json();
+    assertThat(json.get("unverified_objects").asInt()).isOne();
+  }
+
+  @Test
   @Tag("extended")
   void archived_objects_are_reported_with_all_their_files_until_they_are_restored()
       throws IOException {

@@ -199,9 +199,11 @@ record S3GetBodyReader(
     }
   }
 
-  private static void requireSame(@Nullable String written, UnitChecksums read) throws IOException {
+  private void requireSame(@Nullable String written, UnitChecksums read) throws IOException {
     String found = BodyChecksum.hex(read);
-    if (written != null && !written.equalsIgnoreCase(found)) {
+    if (written == null) {
+      metrics.countUnverified();
+    } else if (!written.equalsIgnoreCase(found)) {
       throw new DamagedBodyException("its CRC32C is " + found + " instead of " + written);
     }
   }

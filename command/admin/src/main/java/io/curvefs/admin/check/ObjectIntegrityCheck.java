@@ -90,6 +90,7 @@ public final class ObjectIntegrityCheck {
    *
    * @param files the files that have data, including those in the trash
    * @param objects the objects that they reference
+   * @param unverified the objects that were read, but have no checksum
    * @param damaged the damaged objects, counted once per referencing chunk
    * @param damages the first {@link #DAMAGES_MAX} of them
    * @param hasImports whether any file has imported extents, which this check ignores
@@ -99,6 +100,7 @@ public final class ObjectIntegrityCheck {
       long objects,
       long bytes,
       long bytesRead,
+      long unverified,
       long damaged,
       List<DamagedObject> damages,
       boolean hasImports) {}
@@ -161,6 +163,7 @@ public final class ObjectIntegrityCheck {
    */
   public BucketCheckResult run(SortSpace space, ResultVisitor<ScannedChunk> importedChunks)
       throws IOException {
+    long unverifiedBefore = store.metrics().unverifiedReads();
     try (ExternalSort<ObjectRecord> records = ObjectRecord.newSort(space);
         WorkerPool threads = WorkerPool.forBucket(Scheduler.SYSTEM, THREADS)) {
       addListing(records);
@@ -169,8 +172,9 @@ public final class ObjectIntegrityCheck {
       records.drain(readsBytes ? "reading objects" : "comparing objects", progress, join::add);
       join.finish();
     }
+    long unverified = readsBytes ? store.metrics().unverifiedReads() - unverifiedBefore : 0;
     return new BucketCheckResult(
-        files, objects, bytes, bytesRead, damaged, List.copyOf(damages), hasImports);
+        files, objects, bytes, bytesRead, unverified, damaged, List.copyOf(damages), hasImports);
   }
 
   private void addListing(ExternalSort<ObjectRecord> into) throws IOException {

@@ -72,6 +72,7 @@ public record ObjectIntegrityReport(
             .with("objects", findings.objects())
             .with("size_bytes", findings.bytes())
             .with("read_bytes", findings.bytesRead())
+            .with("unverified_objects", findings.unverified())
             .with("damaged_objects", findings.damaged())
             .with(
                 "damaged_files",
@@ -121,13 +122,14 @@ public record ObjectIntegrityReport(
     System.out.printf(
         "%d files need %d objects of %s%s%n",
         findings.files(), findings.objects(), ByteSize.text(findings.bytes()), imports.totals());
-    if (isConsistent()) {
+    if (findings.unverified() > 0) {
       System.out.printf(
-          "'%s' is consistent: every object exists, %s%n",
-          fileSystem,
-          wereRead
-              ? "and matches its checksum" + (findings.hasImports() ? " unless it is imported" : "")
-              : "with the right length; --read verifies the data");
+          "%d objects have no checksum, so their data is NOT verified. They were copied without"
+              + " their user metadata: copy them again with it%n",
+          findings.unverified());
+    }
+    if (isConsistent()) {
+      System.out.printf("'%s' is consistent: every object exists, %s%n", fileSystem, verified());
     } else if (findings.damaged() > 0) {
       System.out.printf(
           "'%s' is NOT consistent: damaged objects: %d. Restore them in the bucket from a"
@@ -142,6 +144,16 @@ public record ObjectIntegrityReport(
     }
     imports.printFixes();
     pending.printFix(fileSystem);
+  }
+
+  private String verified() {
+    if (!wereRead) {
+      return "with the right length; --read verifies the data";
+    }
+    if (findings.unverified() > 0) {
+      return "with the right length";
+    }
+    return "and matches its checksum" + (findings.hasImports() ? " unless it is imported" : "");
   }
 
   private static String problem(ObjectIntegrityCheck.DamagedObject damage) {
