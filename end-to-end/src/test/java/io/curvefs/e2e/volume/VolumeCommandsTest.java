@@ -7,6 +7,11 @@ import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.runtime.io.LocalFiles;
+import io.curvefs.runtime.libc.LinuxAbi;
+import io.curvefs.space.device.BlockDevice;
+import io.curvefs.space.device.DeviceOptions;
+import io.curvefs.space.device.open.BlockDeviceFactory;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.file.Files;
@@ -76,6 +81,33 @@ class VolumeCommandsTest {
 
   private static long bytesOnDisk(Path file) {
     return Long.parseLong(Shell.run("stat", "-c", "%b", file).ok().out().strip()) * 512;
+  }
+
+  /** A mount stands for any network file system, such as NFS. */
+  @Test
+  void a_volume_file_that_other_hosts_can_write_bypasses_the_page_cache() throws IOException {
+    Mount shared = cluster.mount(onBucket);
+    Shell.run("truncate", "-s", "4M", shared.path("volume")).ok();
+
+    assertThat(usesPageCache(shared.path("volume"))).isFalse();
+    assertThat(usesPageCache(file("local", 4 * MIB))).isTrue();
+    shared.unmount();
+  }
+
+  private static boolean usesPageCache(Path file) throws IOException {
+    try (BlockDevice device = BlockDeviceFactory.open(uri(file), DeviceOptions.DEFAULT)) {
+      assertThat(device.size()).isEqualTo(4 * MIB);
+      for (Path descriptor : LocalFiles.list(Path.of("/proc/self/fd"))) {
+        if (descriptor.toFile().getCanonicalFile().equals(file.toFile())) {
+          Path info = Path.of("/proc/self/fdinfo").resolve(descriptor.getFileName());
+          String flags = Files.readAllLines(info).get(1).replace("flags:", "").strip();
+          if ((Integer.parseInt(flags, 8) & LinuxAbi.O_DIRECT) == 0) {
+            return true;
+          }
+        }
+      }
+      return false;
+    }
   }
 
   private static void awaitGone(String name) {

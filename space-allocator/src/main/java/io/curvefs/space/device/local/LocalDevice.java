@@ -15,6 +15,7 @@ import java.lang.ref.Reference;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.slf4j.Logger;
@@ -28,7 +29,7 @@ import org.slf4j.LoggerFactory;
  * host share, so it is safe for one host only. Only small reads that miss the page cache bypass it:
  * the caller waits for them directly ({@link AioReader}), and the mounted file system keeps the
  * data in its own page cache. A file on a file system that several hosts share, such as NFS, must
- * be opened with {@link CacheMode#DIRECT}.
+ * be opened with {@link CacheMode#DIRECT}, which {@link CacheMode#safeFor} selects.
  */
 public final class LocalDevice implements BlockDevice {
   private static final Logger LOG = LoggerFactory.getLogger(LocalDevice.class);
@@ -48,7 +49,20 @@ public final class LocalDevice implements BlockDevice {
     /** Through the page cache. */
     PAGES,
     /** O_DIRECT: every read goes to the device. */
-    DIRECT
+    DIRECT;
+
+    /** The types of file systems that only one host can have mounted. */
+    private static final Set<String> LOCAL_TYPES =
+        Set.of("ext2 ext3 ext4 xfs btrfs bcachefs f2fs zfs overlay tmpfs ramfs".split(" "));
+
+    /** Uses the page cache only if no other host can write to the file. */
+    public static CacheMode safeFor(Path file) {
+      try {
+        return LOCAL_TYPES.contains(Files.getFileStore(file).type()) ? PAGES : DIRECT;
+      } catch (IOException e) {
+        return DIRECT; // if the file is missing, opening it reports that
+      }
+    }
   }
 
   private final String name;

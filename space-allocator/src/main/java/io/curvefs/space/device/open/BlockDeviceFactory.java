@@ -38,8 +38,8 @@ public final class BlockDeviceFactory {
    * Opens a device for reading and writing. The caller must close it.
    *
    * <ul>
-   *   <li>{@code file:///path}: an existing plain file, through this host's page cache. {@code
-   *       ?direct} bypasses the cache, for a file system that several hosts share.
+   *   <li>{@code file:///path}: an existing plain file, through this host's page cache if it is on
+   *       a local file system. {@code ?direct} always bypasses the cache.
    *   <li>{@code block:///dev/name}: a block device of this host, bypassing the page cache.
    *   <li>{@code nbd://host[:port]/export}, {@code nbd+unix:///export?socket=/path}: through
    *       libnbd.
@@ -142,7 +142,7 @@ public final class BlockDeviceFactory {
   private static CacheMode caching(URI uri) {
     String query = uri.getQuery();
     if (query == null) {
-      return CacheMode.PAGES;
+      return CacheMode.safeFor(path(uri));
     }
     if (query.equals("direct")) {
       return CacheMode.DIRECT;
