@@ -2,15 +2,21 @@ package io.curvefs.cli.mount;
 
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
+import io.curvefs.client.mount.WorkerSuccession;
 import io.curvefs.client.process.CurvefsHome;
+import io.curvefs.client.state.MountState;
 import io.curvefs.client.text.FileNameCodec;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.BooleanSupplier;
+import java.util.function.LongSupplier;
 import java.util.stream.Stream;
 
 /** Finds the process of an unresponsive mount by its command line; see proc(5). */
@@ -41,6 +47,25 @@ final class MountProcessFinder {
           .toList();
     } catch (IOException e) {
       return List.of();
+    }
+  }
+
+  /**
+   * Returns a test of whether a worker has lost data since this call, which works also after its
+   * exit. The test is always false for a worker of another user.
+   */
+  static BooleanSupplier watchForLoss(ProcessHandle worker) {
+    String name = "/memfd:" + WorkerSuccession.STATE_LABEL + " (deleted)";
+    try (Stream<Path> open = Files.list(procFile(worker, "fd"))) {
+      Path state =
+          open.filter(descriptor -> target(descriptor).equals(Optional.of(Path.of(name))))
+              .findAny()
+              .orElseThrow(() -> new NoSuchFileException(name));
+      LongSupplier losses = MountState.lossCounterIn(state);
+      long before = losses.getAsLong();
+      return () -> losses.getAsLong() != before;
+    } catch (IOException | UncheckedIOException e) {
+      return () -> false;
     }
   }
 

@@ -18,6 +18,7 @@ import java.util.Optional;
 import java.util.StringJoiner;
 import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -63,11 +64,26 @@ public final class UmountCommand implements Callable<Integer> {
   /** Why the mount can never upload its journal, with the fix. */
   private Optional<String> permanentFailure = Optional.empty();
 
-  /** Runs the command without options. */
+  /** The directory is unmounted, but not all data that was written to it is known to be safe. */
+  private static final class UnsavedDataException extends IOException {
+    private static final long serialVersionUID = 1;
+
+    UnsavedDataException(Path mountPoint, String cause) {
+      super(mountPoint + " is unmounted, but " + cause);
+    }
+  }
+
+  /**
+   * Runs the command without options, and only warns of lost data, so that the caller continues.
+   */
   public static void unmount(Path directory) throws Exception {
     UmountCommand command = new UmountCommand();
     command.directory = directory;
-    command.call();
+    try {
+      command.call();
+    } catch (UnsavedDataException e) {
+      System.err.println("curvefs: " + e.getMessage());
+    }
   }
 
   static MountTable.MountEntry requireMount(Path directory) throws IOException {
@@ -84,10 +100,12 @@ public final class UmountCommand implements Callable<Integer> {
     try {
       worker = process(absolute);
     } catch (DeadMountException e) {
-      System.err.println("curvefs: the mount process is dead; detaching the mount");
       requireDetach(absolute);
-      return 0;
+      throw new UnsavedDataException(
+          absolute,
+          "its process was dead, so any data that it had not flushed is lost. If it had a write-back journal, mount again on this host to upload it");
     }
+    BooleanSupplier hasLostData = worker.map(MountProcessFinder::watchForLoss).orElse(() -> false);
     Optional<ProcessHandle> process = worker.map(MountSupervisor::orSelf);
     permanentFailure = MountControlClient.of(mounted).permanentFailure();
     Optional<MountControlClient.BacklogStatus> staged = journalStatus(absolute);
@@ -126,6 +144,11 @@ public final class UmountCommand implements Callable<Integer> {
       await(mounted, process.get(), SECONDS_MAX);
     }
     reportRemainingData(absolute, journals);
+    if (hasLostData.getAsBoolean()) {
+      throw new UnsavedDataException(
+          absolute,
+          "it could not save some data that was written without fsync or msync: its log has the cause");
+    }
     return 0;
   }
 

@@ -153,6 +153,35 @@ class CrashTest {
   }
 
   @Test
+  void umount_removes_a_dead_mount_but_does_not_call_its_data_safe() {
+    mount.kill();
+
+    assertThat(mount.tryUnmount().oneLineError())
+        .contains("is unmounted, but its process was dead");
+    assertThat(mount.isMounted()).isFalse();
+  }
+
+  @Test
+  @Tag("long")
+  void umount_fails_if_the_final_flush_is_abandoned() {
+    Mount lone = cluster.mount("crashes", "norestart");
+    try (Python program = new Python("import os\n")) {
+      program.run("file = os.open('%s', os.O_WRONLY | os.O_CREAT)".formatted(lone.path("unsaved")));
+      cluster.metaserver(1).kill();
+      assertThat(program.ask("os.write(file, b'lost')")).isEqualTo("4");
+    }
+    try {
+      Await.until(
+          "the program has exited",
+          Duration.ofMinutes(1),
+          () -> Shell.run("fuser", "-m", lone.root()).exit() != 0);
+      assertThat(lone.tryUnmount().err()).contains("is unmounted, but it could not save");
+    } finally {
+      cluster.startMetaserver(1);
+    }
+  }
+
+  @Test
   void after_kill_9_of_everything_the_tree_is_the_same() throws Exception {
     Path directory = Files.createDirectory(mount.path("restarted"));
     Shell.bash(

@@ -34,8 +34,9 @@ public final class MountProcess implements AutoCloseable {
   private static final Duration FLUSH_STALL_TIMEOUT = Duration.ofSeconds(60);
 
   /**
-   * Other files' pages count as progress, and the last flush must precede systemd's SIGKILL after 5
-   * minutes.
+   * Limits the saving of mapped pages, in multiples of {@link #FLUSH_STALL_TIMEOUT}. A program that
+   * keeps storing to a mapping would otherwise delay the final flush until systemd kills the mount,
+   * which it does after 5 minutes.
    */
   private static final int PAGE_SYNC_TIMEOUTS_MAX = 3;
 
@@ -50,8 +51,8 @@ public final class MountProcess implements AutoCloseable {
   private final UnmountFlusher finalFlush;
 
   /**
-   * Is separate, because a stalled read blocks it, and the final flush must not be abandoned with
-   * it.
+   * Has the kernel write back the dirty pages of shared mappings. A stalled read of a mapped file
+   * can block that, so it is abandoned independently of the final flush.
    */
   private final UnmountFlusher pageSync;
 
@@ -96,13 +97,15 @@ public final class MountProcess implements AutoCloseable {
             "data that was written but not yet fsynced or closed",
             this::flushAll,
             writeBuffer::bytesUsed,
-            FLUSH_STALL_TIMEOUT);
+            FLUSH_STALL_TIMEOUT,
+            Long.MAX_VALUE);
     this.pageSync =
         new UnmountFlusher(
             "data that was stored in a shared mapping but not yet synced",
             vfs::syncMappedPages,
             vfs.pageCache().io()::writeBacks,
-            FLUSH_STALL_TIMEOUT);
+            FLUSH_STALL_TIMEOUT,
+            PAGE_SYNC_TIMEOUTS_MAX);
   }
 
   /** Tells the supervisor, if there is one, that the startup is complete. */
@@ -191,7 +194,7 @@ public final class MountProcess implements AutoCloseable {
   }
 
   private void syncMappedPages() {
-    if (!pageSync.run(PAGE_SYNC_TIMEOUTS_MAX)) {
+    if (!pageSync.run()) {
       succession.state().markLostData();
     }
   }
@@ -211,7 +214,9 @@ public final class MountProcess implements AutoCloseable {
     }
     succession.end();
     vfs.refuseWrites();
-    boolean isFlushed = finalFlush.run();
+    if (!finalFlush.run()) {
+      succession.state().markLostData();
+    }
     // Stop warmup first, so that it does not compete with the uploads and the next mount can resume
     // its jobs.
     resources.closeEarly(warmup);
@@ -222,7 +227,7 @@ public final class MountProcess implements AutoCloseable {
             .map(left -> left.blocks() == 0 && left.damaged().isEmpty())
             .orElse(true);
     resources.closeAll();
-    hasSavedAll = isFlushed && isUploaded && !succession.state().hasLostData();
+    hasSavedAll = isUploaded && !succession.state().hasLostData();
     log.info("{} is unmounted", mountPoint);
     ended.countDown();
   }

@@ -5,6 +5,7 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -20,6 +21,8 @@ final class UnmountFlusher {
   private final Runnable flush;
   private final LongSupplier progress;
   private final Duration stallTimeout;
+  private final long timeoutsMax;
+  private final AtomicLong timeouts = new AtomicLong();
   private volatile boolean isAbandoned;
 
   /**
@@ -28,12 +31,16 @@ final class UnmountFlusher {
    * @param data what it flushes, for the log
    * @param progress changes while the flush advances, as the amount of dirty data does
    * @param stallTimeout how long that may stay unchanged before the flush is abandoned
+   * @param timeoutsMax after how many such periods, summed over all runs, the flush is abandoned
+   *     even though it advances
    */
-  UnmountFlusher(String data, Runnable flush, LongSupplier progress, Duration stallTimeout) {
+  UnmountFlusher(
+      String data, Runnable flush, LongSupplier progress, Duration stallTimeout, long timeoutsMax) {
     this.data = data;
     this.flush = flush;
     this.progress = progress;
     this.stallTimeout = stallTimeout;
+    this.timeoutsMax = timeoutsMax;
   }
 
   /**
@@ -41,25 +48,20 @@ final class UnmountFlusher {
    * do not wait.
    */
   boolean run() {
-    return run(Long.MAX_VALUE);
-  }
-
-  /** Like {@link #run()}, but gives up after so many stall timeouts even if there is progress. */
-  boolean run(long timeoutsMax) {
     long before = progress.getAsLong();
     CompletableFuture<Boolean> done =
         AbandonableCallRunner.start("final-flush", Executors.callable(flush, true));
-    for (long timeouts = 1; !isAbandoned; timeouts++) {
+    while (!isAbandoned) {
       try {
         return AbandonableCallRunner.await("the final flush", done, stallTimeout);
       } catch (AbandonableCallRunner.WorkTimeoutException e) {
         long now = progress.getAsLong();
-        if (now == before || timeouts >= timeoutsMax) {
+        if (timeouts.incrementAndGet() >= timeoutsMax || now == before) {
           isAbandoned = true;
           log.error(
               "the final flush {} {} s: {} is lost",
               now == before ? "made no progress for" : "has not ended within",
-              stallTimeout.toSeconds() * (now == before ? 1 : timeouts),
+              stallTimeout.toSeconds() * (now == before ? 1 : timeoutsMax),
               data);
         }
         before = now;

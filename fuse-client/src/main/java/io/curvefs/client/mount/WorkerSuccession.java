@@ -31,12 +31,15 @@ import org.slf4j.LoggerFactory;
  * it leaves the mount to a successor. See docs/internals/restarts.md. Thread-safe.
  */
 public final class WorkerSuccession {
+  /** The name of the memory file with a mount's state, as /proc shows it. */
+  public static final String STATE_LABEL = "curvefs-state";
+
   private static final Logger log = LoggerFactory.getLogger(WorkerSuccession.class);
   private static final int UNMOUNT_POLL_MILLIS = 100;
 
   private final @Nullable SupervisorLink supervisor;
 
-  /** Null if no successor can get the state. */
+  /** Null if no other process can get the state. */
   private final @Nullable MemoryFile stateFile;
 
   private final MountState state;
@@ -69,16 +72,18 @@ public final class WorkerSuccession {
     if (supervisor != null && supervisor.hasState()) {
       return inherit(supervisor, new MemoryFile(SupervisorLink.STATE), null);
     }
-    if (supervisor != null) {
-      try {
-        MemoryFile file = MemoryFile.create("curvefs-state");
+    try {
+      MemoryFile file = MemoryFile.create(STATE_LABEL); // 'curvefs umount' reads it too
+      OptionalInt anchor = OptionalInt.empty();
+      if (supervisor != null) {
         supervisor.share(file);
-        FuseConnection connection = FuseConnection.unmounted(OptionalInt.of(SupervisorLink.FUSE));
-        return new WorkerSuccession(
-            supervisor, file, MountState.open(file.path()), connection, null, null);
-      } catch (IOException e) {
-        log.warn("cannot share the mount's state with the supervisor: {}", e.getMessage());
+        anchor = OptionalInt.of(SupervisorLink.FUSE);
       }
+      FuseConnection connection = FuseConnection.unmounted(anchor);
+      return new WorkerSuccession(
+          supervisor, file, MountState.open(file.path()), connection, null, null);
+    } catch (IOException e) {
+      log.warn("cannot share the mount's state with other processes: {}", e.getMessage());
     }
     FuseConnection connection = FuseConnection.unmounted(OptionalInt.empty());
     return new WorkerSuccession(supervisor, null, MountState.inMemory(), connection, null, null);

@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.LongSupplier;
 
 /**
  * What a mount's worker leaves to its successor. The records are in shared memory that the
@@ -225,8 +226,17 @@ public final class MountState {
   }
 
   /** Records that data which a write had accepted is lost. */
-  public void markLostData() {
-    store.set(0, LOST_DATA_WORD, 1);
+  public synchronized void markLostData() {
+    store.set(0, LOST_DATA_WORD, store.get(0, LOST_DATA_WORD) + 1);
+  }
+
+  /**
+   * Maps the state of a running worker. The result returns a number that changes whenever that
+   * mount loses data, and works also after the worker has exited.
+   */
+  public static LongSupplier lossCounterIn(Path file) throws IOException {
+    RecordStore store = storeIn(file);
+    return () -> store.get(0, LOST_DATA_WORD);
   }
 
   /** Whether any worker of this mount has lost data. */
