@@ -144,7 +144,6 @@
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-metaserver</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-csi</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-command</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
-      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-simulation</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
 
       <dependency><groupId>com.google.protobuf</groupId><artifactId>protobuf-java</artifactId><version>${protobuf.version}</version></dependency>
       <!-- With a Netty of its own under other names, and without protobuf: the versions of both stay ours. -->

@@ -46,7 +46,7 @@
     </plugins>
   </build>
   <profiles>
-    <!-- Runs the tests of metaserver and of all modules above it too, in the same JVMs: all wait a lot, and fill each other's gaps. -->
+    <!-- Runs the tests of metaserver and of the client and the commands too, in the same JVMs: all wait a lot, and fill each other's gaps. -->
     <profile>
       <id>together</id>
       <dependencies>
@@ -58,7 +58,6 @@
         <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-tools</artifactId><type>test-jar</type><scope>test</scope></dependency>
         <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-csi</artifactId><type>test-jar</type><scope>test</scope></dependency>
         <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-command</artifactId><type>test-jar</type><scope>test</scope></dependency>
-        <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-simulation</artifactId><type>test-jar</type><scope>test</scope></dependency>
       </dependencies>
       <build>
         <plugins>
@@ -68,7 +67,6 @@
               <dependenciesToScan>
                 <dependency>io.curvefs:curvefs-fuse-client:test-jar:*</dependency>
                 <dependency>io.curvefs:curvefs-command:test-jar:*</dependency>
-                <dependency>io.curvefs:curvefs-simulation:test-jar:*</dependency>
                 <dependency>io.curvefs:curvefs-metaserver:test-jar:*</dependency>
                 <dependency>io.curvefs:curvefs-client-core:test-jar:*</dependency>
                 <dependency>io.curvefs:curvefs-client-volumes:test-jar:*</dependency>

@@ -26,21 +26,9 @@
     <testResources>
       <testResource><directory>../command/src/test/resources</directory><includes><include>logback-test.xml</include></includes></testResource>
     </testResources>
-    <plugins>
-      <plugin>
-        <groupId>org.apache.maven.plugins</groupId><artifactId>maven-jar-plugin</artifactId>
-        <executions>
-          <execution>
-            <goals><goal>test-jar</goal></goals>
-            <!-- All tests: end-to-end can run them among its own. How they log is said there. -->
-            <configuration><excludes><exclude>logback-test.xml</exclude></excludes></configuration>
-          </execution>
-        </executions>
-      </plugin>
-    </plugins>
   </build>
   <profiles>
-    <!-- The end-to-end tests begin at once, and these run among them: see there. -->
-    <profile><id>together</id><properties><skipTests>true</skipTests></properties></profile>
+    <!-- These tests never wait. They run beside the first ones of end-to-end, which leave about one core idle. -->
+    <profile><id>together</id><properties><test.forks>1</test.forks></properties></profile>
   </profiles>
 </project>

@@ -25,13 +25,13 @@ class DeterminismTest {
 
   @Test
   void a_seed_gives_the_same_trace_again_and_in_another_jvm() throws Exception {
-    compareTraces("1");
+    compareTraces("4"); // a short seed with write-back journals
   }
 
   @Test
   @Tag("long")
   void many_seeds_give_the_same_traces() throws Exception {
-    compareTraces(System.getProperty(SEEDS_PROPERTY, "2,3,4,5,6,7,8,9,10,11,110").split(","));
+    compareTraces(System.getProperty(SEEDS_PROPERTY, "1,2,3,5,6,7,8,9,10,11,110").split(","));
   }
 
   private static void compareTraces(String... seeds) throws Exception {
