@@ -80,13 +80,13 @@ class GrowingClusterTest {
 
   @Test
   void inodes_add_groups_and_a_running_mount_uses_them() throws Exception {
-    assertInodesAddGroups(3);
+    assertInodesAddGroups(1);
   }
 
   @Test
   @Tag("long")
-  void inodes_add_groups_on_a_single_server() throws Exception {
-    assertInodesAddGroups(1);
+  void inodes_add_groups_on_three_servers() throws Exception {
+    assertInodesAddGroups(3);
   }
 
   private static void assertInodesAddGroups(int servers) throws Exception {

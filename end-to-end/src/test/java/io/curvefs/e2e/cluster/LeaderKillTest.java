@@ -108,6 +108,7 @@ class LeaderKillTest {
 
   @Test
   @Order(2) // it leaves two servers of the three
+  @Tag("long")
   void without_a_majority_operations_end_with_an_error_and_go_on_when_it_is_back() {
     awaitReplicas();
     // From outside: a command that is started in the mount has to enter it first.

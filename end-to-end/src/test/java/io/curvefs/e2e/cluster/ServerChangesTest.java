@@ -22,6 +22,7 @@ class ServerChangesTest {
   private static final List<String> ONE_GROUP = List.of("--groups", "1");
 
   @Test
+  @Tag("long")
   void a_single_server_becomes_three() {
     try (Cluster cluster = new Cluster(1, ONE_GROUP)) {
       Mount mount = mountAndWrite(cluster);

@@ -146,6 +146,7 @@ class SplitTest {
   }
 
   @Test
+  @Tag("long")
   void a_job_keeps_its_data_locks_and_unlinked_files() throws Exception {
     try (Cluster cluster = new Cluster(1)) {
       var unused =

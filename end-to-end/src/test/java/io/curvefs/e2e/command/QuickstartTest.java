@@ -240,6 +240,7 @@ class QuickstartTest {
 
   /** The first run fails late, because fusermount refuses a directory that belongs to root. */
   @Test
+  @Tag("long")
   void without_root_a_failed_mount_leaves_only_logs_and_the_next_run_works(@TempDir Path scratch) {
     String script =
         """

@@ -177,6 +177,7 @@ class DoctorScenariosTest {
   }
 
   @Test
+  @Tag("long")
   void a_job_that_computes_on_cold_data_has_no_finding() {
     doctor(shared, train("--cpu 2 --seconds 3")).assertNotStorageBound();
   }

@@ -71,6 +71,7 @@ class JobFloodTest {
   }
 
   @Test
+  @Tag("long")
   void a_fifth_user_reads_writes_and_warms_up_while_four_fill_the_budget() throws Exception {
     floodAndWork(5000);
   }

@@ -94,6 +94,7 @@ class RequestReplayTest {
   }
 
   @Test
+  @Tag("long")
   void readers_and_changes_of_names_get_no_error_from_a_crash() {
     Path load = Checkout.HOME.resolve("end-to-end/src/test/resources/restarts/kill_under_load.py");
 

@@ -433,6 +433,7 @@ class PosixTest {
 
   @Test
   @OnBuckets("no file has a byte, and LargeScaleTest does more")
+  @Tag("long")
   void a_directory_of_two_pages_is_listed_whole_while_names_go() throws IOException {
     bash("seq 2500 | xargs -P 8 -n 500 touch"); // a page has 2048
     int count = 0;

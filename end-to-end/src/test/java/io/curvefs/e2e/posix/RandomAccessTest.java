@@ -90,6 +90,7 @@ class RandomAccessTest {
 
   @Test
   @OnBuckets("a journal is for buckets")
+  @Tag("long")
   void a_file_that_two_hosts_keep_open_is_what_they_wrote_in_turn_through_a_journal() {
     AlternatingHosts.run(SEED, 400, writeback, other);
   }

@@ -43,12 +43,23 @@ class UserGuidesTest {
       sudo curvefs source set train s3://archive/ --profile lab
       """;
 
+  /** The guide starts and stops a quickstart. */
   @Test
-  void a_user_follows_every_guide() {
+  void a_user_follows_the_training_guide() {
+    String output =
+        new GuideRun().page(TRAINING).before("curvefs stop", HAS_NO_TOKEN).run().get(TRAINING);
+
+    List<Long> gets =
+        GET_COUNT.matcher(output).results().map(count -> Long.valueOf(count.group(1))).toList();
+    assertThat(gets).as("GET requests before and after the epochs").hasSize(2);
+    assertThat(gets.get(1)).isEqualTo(gets.get(0)).isGreaterThanOrEqualTo(1000);
+  }
+
+  @Test
+  @Tag("long")
+  void a_user_follows_every_other_guide() {
     Map<String, String> outputs =
         new GuideRun()
-            .page(TRAINING) // starts and stops a quickstart
-            .before("curvefs stop", HAS_NO_TOKEN)
             .setUp("cluster", "mount")
             .page("docs/using/copy.md")
             .then("diff -r /data/imagenet /mnt/train/unpacked")
@@ -98,14 +109,8 @@ class UserGuidesTest {
                 "train.sbatch data run --steps")
             .run();
 
-    assertThat(outputs.keySet()).containsAll(Manual.pages("docs/using"));
-    List<Long> gets =
-        GET_COUNT
-            .matcher(outputs.get(TRAINING))
-            .results()
-            .map(count -> Long.valueOf(count.group(1)))
-            .toList();
-    assertThat(gets).as("GET requests before and after the epochs").hasSize(2);
-    assertThat(gets.get(1)).isEqualTo(gets.get(0)).isGreaterThanOrEqualTo(1000);
+    assertThat(Manual.pages("docs/using"))
+        .filteredOn(page -> !outputs.containsKey(page))
+        .containsExactly(TRAINING);
   }
 }

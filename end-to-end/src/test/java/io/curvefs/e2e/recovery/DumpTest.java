@@ -89,6 +89,7 @@ class DumpTest {
   }
 
   @Test
+  @Tag("long")
   void a_tree_of_every_kind_of_thing_is_the_same_in_the_other_cluster() throws Exception {
     old.createFileSystem(Storage.BUCKET, "all", "--trash", "1d");
     Mount before = old.mount("all", "noatime"); // DESCRIBE lists the access times, and reads
