@@ -35,6 +35,7 @@ public final class MountTraffic implements Network {
   private final Map<Long, List<Received>> unacknowledged = new HashMap<>();
   private final Map<Long, Long> uploadAwaitedUntil = new HashMap<>();
   private Function<MessageLite, CompletableFuture<?>> gate = MountTraffic::open;
+  private Function<MessageLite, CompletableFuture<?>> requestGate = MountTraffic::open;
   private Predicate<MessageLite> isLost = request -> false;
   private int requests;
   private int notices;
@@ -69,6 +70,11 @@ public final class MountTraffic implements Network {
   public void holdResponses(Predicate<MessageLite> matches, CompletableFuture<?> released) {
     Function<MessageLite, CompletableFuture<?>> earlier = gate;
     gate = request -> matches.test(request) ? released : earlier.apply(request);
+  }
+
+  /** Keeps matching requests from the servers until a future completes. */
+  public void holdRequests(Predicate<MessageLite> matches, CompletableFuture<?> released) {
+    requestGate = request -> matches.test(request) ? released : open(request);
   }
 
   /** Lets no matching request reach a server, or end. */
@@ -185,7 +191,9 @@ public final class MountTraffic implements Network {
         }
         onRequest(request);
         recordUploadWaits(request, timeout);
-        return rpc.call(address, method, request, type, timeout)
+        return requestGate
+            .apply(request)
+            .thenCompose(released -> rpc.call(address, method, request, type, timeout))
             .thenCompose(
                 response ->
                     gate.apply(request)

@@ -148,6 +148,7 @@ public final class ObjectBackedFileIo implements FileIo {
       throws IOException {
     long end = offset + dst.remaining();
     boolean hasWaited = commitAppends(end);
+    long moves = overlay.possibleMoves();
     long uncommittedEnd = overlay.endWithoutAppends();
     Attributes committed = store.namespace().lastKnown(inode);
     long appendsEnd = Math.max(shownAppendsEnd(committed), written.readableAppendsEnd(committed));
@@ -162,9 +163,8 @@ public final class ObjectBackedFileIo implements FileIo {
     long length = Math.max(committed.length(), Math.max(uncommittedEnd, appendsEnd));
     int start = dst.position();
     int count = reader.read(stream, offset, dst, length, appendsEnd > 0);
-    if (appendsEnd > 0 && overlay.hasMovedAppends()) {
-      // Later appends may have covered the end of one that moved during the read. This happens only
-      // once, because no read uses provisional offsets after a move.
+    if (appendsEnd > 0 && overlay.possibleMoves() != moves) {
+      // Later appends may have covered the end of one that moved during the read.
       return readWithPlacedAppends(stream, offset, dst.position(start));
     }
     return count;
@@ -451,7 +451,9 @@ public final class ObjectBackedFileIo implements FileIo {
     WriteOverlay.UncommittedChanges uncommitted = overlay.uncommitted();
     Attributes attributes = committed.get();
     if (uncommitted != null
-        && (uploader.dropObsolete(attributes) || hasShrunk(uncommitted, attributes))) {
+        && (uploader.dropObsolete(attributes)
+            || awaitStrandedCommit(attributes)
+            || hasShrunk(uncommitted, attributes))) {
       return withUncommitted(committed);
     }
     return uncommitted == null
@@ -461,6 +463,22 @@ public final class ObjectBackedFileIo implements FileIo {
             uncommitted.mtime(),
             uncommitted.changed(),
             uncommitted.attributes());
+  }
+
+  /**
+   * Waits for the commit of {@link StrandedWrites} that may hide a change in the given version.
+   * They cannot be dropped while its outcome is unknown. Returns whether it is known now.
+   */
+  private boolean awaitStrandedCommit(Attributes committed) {
+    if (!written.hasStrandedCommitBefore(committed.dataVersion())) {
+      return false;
+    }
+    try {
+      uploader.awaitCommitted();
+    } catch (IOException e) {
+      log.debug("the stranded writes of inode {} are not committed: {}", inode, e.getMessage());
+    }
+    return !written.hasStrandedCommitBefore(committed.dataVersion());
   }
 
   private long lengthWithAppends(Attributes committed) {

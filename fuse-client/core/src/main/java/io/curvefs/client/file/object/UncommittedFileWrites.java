@@ -586,6 +586,14 @@ public final class UncommittedFileWrites {
     }
   }
 
+  /** Whether a request is open for stranded writes that were not compared up to a data version. */
+  boolean hasStrandedCommitBefore(long version) {
+    synchronized (lock) {
+      StrandedWrites stranded = hasOpenRequest() ? stranded() : null;
+      return stranded != null && stranded.version() < version;
+    }
+  }
+
   /**
    * Records the result of {@link StrandedWrites#versionIfUntouched}, and returns whether the data
    * was dropped. A request in between may have been the change, so the result is then ignored.

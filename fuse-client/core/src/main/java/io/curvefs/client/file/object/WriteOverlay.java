@@ -73,6 +73,12 @@ public final class WriteOverlay {
    */
   private boolean hasMovedAppends;
 
+  /**
+   * How often appends were committed at another offset than their provisional one, or at an unknown
+   * one.
+   */
+  private long possibleMoves;
+
   /** Whether the last append {@linkplain AppendPart#isShown is shown}. */
   private volatile boolean showsAppends;
 
@@ -268,6 +274,7 @@ public final class WriteOverlay {
     assert Thread.holdsLock(lock);
     attributes.committed(commit.attributes());
     hasMovedAppends |= hasMoved;
+    possibleMoves += hasMoved ? 1 : 0;
     pending.remove(commit.blocks(), BlockState.COMMITTED, store.buffer());
     publish(
         hasMoved && endWithoutAppends() == 0
@@ -285,6 +292,9 @@ public final class WriteOverlay {
    */
   void remove(List<PendingBlock> blocks, BlockState last) {
     assert Thread.holdsLock(lock);
+    if (last == BlockState.COMMITTED && blocks.stream().anyMatch(PendingBlock::isAppend)) {
+      possibleMoves++;
+    }
     pending.remove(blocks, last, store.buffer());
     served.onRemoved(blocks);
     onCut();
@@ -346,11 +356,16 @@ public final class WriteOverlay {
     return endsLine;
   }
 
+  boolean hasMovedAppends() {
+    assert Thread.holdsLock(lock);
+    return hasMovedAppends;
+  }
+
   // ---- for readers ----
 
-  boolean hasMovedAppends() {
+  long possibleMoves() {
     synchronized (lock) {
-      return hasMovedAppends;
+      return possibleMoves;
     }
   }
 
