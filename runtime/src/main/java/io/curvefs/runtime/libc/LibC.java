@@ -122,6 +122,8 @@ public interface LibC extends XattrLibC {
 
   int memfd_create(String name, int flags);
 
+  int statfs(String path, long[] result);
+
   int prctl(int option, long argument);
 
   int getpriority(int which, int who);

@@ -51,17 +51,28 @@ public final class LocalDevice implements BlockDevice {
     /** O_DIRECT: every read goes to the device. */
     DIRECT;
 
-    /** The types of file systems that only one host can have mounted. */
-    private static final Set<String> LOCAL_TYPES =
-        Set.of("ext2 ext3 ext4 xfs btrfs bcachefs f2fs zfs overlay tmpfs ramfs".split(" "));
+    /** The statfs(2) types of the file systems that only one host can have mounted. */
+    private static final Set<Long> LOCAL_TYPES =
+        Set.of(
+            0xef53L, // ext2 to ext4
+            0x58465342L, // XFS
+            0x9123683eL, // Btrfs
+            0xca451a4eL, // bcachefs
+            0xf2f52010L, // F2FS
+            0x2fc12fc1L, // ZFS
+            0xf15fL, // eCryptfs
+            0x794c7630L, // overlay
+            0x01021994L, // tmpfs
+            0x858458f6L); // ramfs
+
+    /** More than a struct statfs, whose first word is the type. */
+    private static final int STATFS_WORDS = 32;
 
     /** Uses the page cache only if no other host can write to the file. */
     public static CacheMode safeFor(Path file) {
-      try {
-        return LOCAL_TYPES.contains(Files.getFileStore(file).type()) ? PAGES : DIRECT;
-      } catch (IOException e) {
-        return DIRECT; // if the file is missing, opening it reports that
-      }
+      long[] statfs = new long[STATFS_WORDS];
+      boolean isKnown = LIBC.statfs(file.toString(), statfs) == 0;
+      return isKnown && LOCAL_TYPES.contains(statfs[0]) ? PAGES : DIRECT;
     }
   }
 
