@@ -43,7 +43,6 @@ class SalvageTest {
           name = f"data/{number // 50}/{os.urandom(60).hex()}"
           with open(name, "w") as file: file.write(name)
       '
-      head -c 200001 /dev/urandom > trashed; rm trashed
       """
           .formatted(FILES);
 
@@ -58,6 +57,9 @@ class SalvageTest {
       Mount fast = cluster.mount("fast", "cache_size=0");
       Shell.bash(train.root(), FILL);
       Shell.bash(fast.root(), FILL);
+      // Without a trash, a late deletion of the file could need a damaged row, which ends the
+      // server.
+      Shell.bash(train.root(), "head -c 200001 /dev/urandom > trashed; rm trashed");
       cluster.run(line("quota", "set", "train", "/data", "--bytes", "1G")).ok();
       curvefs("snapshot", "create", train.path("data/0"), "first").ok();
       cluster.awaitUploads("train");
