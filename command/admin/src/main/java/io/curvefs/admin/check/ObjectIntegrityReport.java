@@ -72,7 +72,7 @@ public record ObjectIntegrityReport(
             .with("objects", findings.objects())
             .with("size_bytes", findings.bytes())
             .with("read_bytes", findings.bytesRead())
-            .with("unverified_objects", findings.unverified())
+            .withIf(wereRead, "unverified_objects", findings.unverified())
             .with("damaged_objects", findings.damaged())
             .with(
                 "damaged_files",
