@@ -15,7 +15,6 @@ import java.time.Instant;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
-import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
 import java.util.stream.Stream;
 
@@ -51,21 +50,19 @@ final class MountProcessFinder {
   }
 
   /**
-   * Returns a test of whether a worker has lost data since this call, which works also after its
-   * exit. The test is always false for a worker of another user.
+   * Returns a counter of how often a worker's mount has lost data. It stays 0 for a worker of
+   * another user.
    */
-  static BooleanSupplier watchForLoss(ProcessHandle worker) {
+  static LongSupplier lossCounter(ProcessHandle worker) {
     String name = "/memfd:" + WorkerSuccession.STATE_LABEL + " (deleted)";
     try (Stream<Path> open = Files.list(procFile(worker, "fd"))) {
       Path state =
           open.filter(descriptor -> target(descriptor).equals(Optional.of(Path.of(name))))
               .findAny()
               .orElseThrow(() -> new NoSuchFileException(name));
-      LongSupplier losses = MountState.lossCounterIn(state);
-      long before = losses.getAsLong();
-      return () -> losses.getAsLong() != before;
+      return MountState.lossCounterIn(state);
     } catch (IOException | UncheckedIOException e) {
-      return () -> false;
+      return () -> 0;
     }
   }
 

@@ -18,7 +18,7 @@ import java.util.Optional;
 import java.util.StringJoiner;
 import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
-import java.util.function.BooleanSupplier;
+import java.util.function.LongSupplier;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -105,7 +105,8 @@ public final class UmountCommand implements Callable<Integer> {
           absolute,
           "its process was dead, so any data that it had not flushed is lost. If it had a write-back journal, mount again on this host to upload it");
     }
-    BooleanSupplier hasLostData = worker.map(MountProcessFinder::watchForLoss).orElse(() -> false);
+    LongSupplier losses = worker.map(MountProcessFinder::lossCounter).orElse(() -> 0);
+    long earlierLosses = losses.getAsLong();
     Optional<ProcessHandle> process = worker.map(MountSupervisor::orSelf);
     permanentFailure = MountControlClient.of(mounted).permanentFailure();
     Optional<MountControlClient.BacklogStatus> staged = journalStatus(absolute);
@@ -144,10 +145,14 @@ public final class UmountCommand implements Callable<Integer> {
       await(mounted, process.get(), SECONDS_MAX);
     }
     reportRemainingData(absolute, journals);
-    if (hasLostData.getAsBoolean()) {
+    if (losses.getAsLong() > earlierLosses) {
       throw new UnsavedDataException(
           absolute,
           "it could not save some data that was written without fsync or msync: its log has the cause");
+    }
+    if (earlierLosses > 0) {
+      System.err.println(
+          "curvefs: warning: the mount had lost unflushed data earlier: its log names the files");
     }
     return 0;
   }

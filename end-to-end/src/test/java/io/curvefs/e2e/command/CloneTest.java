@@ -205,7 +205,6 @@ class CloneTest {
   }
 
   @Test
-  @Tag("long")
   void a_clone_resumes_after_its_command_is_interrupted_and_after_its_mount_is_killed() {
     Shell.bash(
         one.root(),

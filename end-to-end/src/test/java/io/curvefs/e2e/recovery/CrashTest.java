@@ -162,23 +162,50 @@ class CrashTest {
   }
 
   @Test
+  @OnBuckets("on volumes, a write may reach its blocks at once")
+  void umount_warns_of_data_that_a_crash_has_lost() {
+    try (Python program = new Python("import os, signal\n")) {
+      program.run(
+          "file = os.open('%s', os.O_WRONLY | os.O_CREAT)".formatted(mount.path("crashed")));
+      program.run(
+          "_ = os.write(file, b'lost'); os.kill(%d, signal.SIGKILL)".formatted(mount.pid()));
+      assertThat(program.ask("os.close(file)")).isEqualTo("EIO");
+    }
+
+    assertThat(mount.tryUnmount().ok().err()).contains("had lost unflushed data earlier");
+    assertThat(impatient.tryUnmount().ok().err()).doesNotContain("lost");
+  }
+
+  @Test
+  @OnBuckets("on volumes, write(2) itself fails without a metaserver")
   @Tag("long")
   void umount_fails_if_the_final_flush_is_abandoned() {
     Mount lone = cluster.mount("crashes", "norestart");
-    try (Python program = new Python("import os\n")) {
-      program.run("file = os.open('%s', os.O_WRONLY | os.O_CREAT)".formatted(lone.path("unsaved")));
-      cluster.metaserver(1).kill();
-      assertThat(program.ask("os.write(file, b'lost')")).isEqualTo("4");
-    }
     try {
-      Await.until(
-          "the program has exited",
-          Duration.ofMinutes(1),
-          () -> Shell.run("fuser", "-m", lone.root()).exit() != 0);
+      try (Python program = new Python("import os\n")) {
+        program.run(
+            "file = os.open('%s', os.O_WRONLY | os.O_CREAT)".formatted(lone.path("unsaved")));
+        cluster.metaserver(1).kill();
+        assertThat(program.ask("os.write(file, b'lost')")).isEqualTo("4");
+      }
       assertThat(lone.tryUnmount().err()).contains("is unmounted, but it could not save");
     } finally {
       cluster.startMetaserver(1);
     }
+  }
+
+  @Test
+  void without_a_metaserver_a_call_fails_after_meta_timeout_and_only_then() {
+    CompletableFuture<Shell.Result> patient;
+    cluster.metaserver(1).signal("STOP");
+    try {
+      patient = CompletableFuture.supplyAsync(() -> Shell.run("mkdir", mount.path("patient")));
+      assertThat(Shell.run("mkdir", impatient.path("hasty")).err()).contains("Input/output error");
+      assertThat(patient).isNotDone();
+    } finally {
+      cluster.metaserver(1).signal("CONT");
+    }
+    patient.join().ok();
   }
 
   @Test

@@ -214,9 +214,7 @@ public final class MountProcess implements AutoCloseable {
     }
     succession.end();
     vfs.refuseWrites();
-    if (!finalFlush.run()) {
-      succession.state().markLostData();
-    }
+    succession.state().runLastFlush(finalFlush::run);
     // Stop warmup first, so that it does not compete with the uploads and the next mount can resume
     // its jobs.
     resources.closeEarly(warmup);

@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
 
 /**
@@ -226,13 +227,28 @@ public final class MountState {
   }
 
   /** Records that data which a write had accepted is lost. */
-  public synchronized void markLostData() {
-    store.set(0, LOST_DATA_WORD, store.get(0, LOST_DATA_WORD) + 1);
+  public void markLostData() {
+    addLosses(1);
   }
 
   /**
-   * Maps the state of a running worker. The result returns a number that changes whenever that
-   * mount loses data, and works also after the worker has exited.
+   * Runs the mount's last flush. It counts as a loss until it has succeeded, in case this worker is
+   * killed.
+   */
+  public void runLastFlush(BooleanSupplier flush) {
+    addLosses(1);
+    if (flush.getAsBoolean()) {
+      addLosses(-1);
+    }
+  }
+
+  private synchronized void addLosses(int count) {
+    store.set(0, LOST_DATA_WORD, store.get(0, LOST_DATA_WORD) + count);
+  }
+
+  /**
+   * Maps the state of a running worker, and returns a counter of its losses of data. That works
+   * also after the worker has exited.
    */
   public static LongSupplier lossCounterIn(Path file) throws IOException {
     RecordStore store = storeIn(file);
