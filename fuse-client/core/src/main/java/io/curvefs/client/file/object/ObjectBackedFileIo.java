@@ -18,6 +18,7 @@ import io.curvefs.client.file.cached.CachedBlockReader;
 import io.curvefs.client.file.cached.MountReadAhead;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChunkExtents;
@@ -469,14 +470,18 @@ public final class ObjectBackedFileIo implements FileIo {
    * Waits for the commit of {@link StrandedWrites} that may hide a change in the given version.
    * They cannot be dropped while its outcome is unknown. Returns whether it is known now.
    */
-  private boolean awaitStrandedCommit(Attributes committed) {
+  private boolean awaitStrandedCommit(Attributes committed) throws ErrorCodeException {
     if (!written.hasStrandedCommitBefore(committed.dataVersion())) {
       return false;
     }
     try {
       uploader.awaitCommitted();
     } catch (IOException e) {
-      log.debug("the stranded writes of inode {} are not committed: {}", inode, e.getMessage());
+      if (written.hasStrandedCommitBefore(committed.dataVersion())) {
+        throw new ErrorCodeException(
+            ErrorCode.EIO,
+            "the outcome of a commit from before a lost session is unknown: " + e.getMessage());
+      }
     }
     return !written.hasStrandedCommitBefore(committed.dataVersion());
   }
