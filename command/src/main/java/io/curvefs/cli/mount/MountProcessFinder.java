@@ -4,7 +4,7 @@ import io.curvefs.client.control.MountTable;
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
 import io.curvefs.client.mount.WorkerSuccession;
 import io.curvefs.client.process.CurvefsHome;
-import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.MountState.UnsavedData;
 import io.curvefs.client.text.FileNameCodec;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -15,7 +15,6 @@ import java.time.Instant;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
-import java.util.function.LongSupplier;
 import java.util.stream.Stream;
 
 /** Finds the process of an unresponsive mount by its command line; see proc(5). */
@@ -49,20 +48,17 @@ final class MountProcessFinder {
     }
   }
 
-  /**
-   * Returns a counter of how often a worker's mount has lost data. It stays 0 for a worker of
-   * another user.
-   */
-  static LongSupplier lossCounter(ProcessHandle worker) {
+  /** Finds a worker's state among its open files. It is unknown for a worker of another user. */
+  static UnsavedData unsavedData(ProcessHandle worker) {
     String name = "/memfd:" + WorkerSuccession.STATE_LABEL + " (deleted)";
     try (Stream<Path> open = Files.list(procFile(worker, "fd"))) {
       Path state =
           open.filter(descriptor -> target(descriptor).equals(Optional.of(Path.of(name))))
               .findAny()
               .orElseThrow(() -> new NoSuchFileException(name));
-      return MountState.lossCounterIn(state);
+      return UnsavedData.in(state);
     } catch (IOException | UncheckedIOException e) {
-      return () -> 0;
+      return UnsavedData.UNKNOWN;
     }
   }
 

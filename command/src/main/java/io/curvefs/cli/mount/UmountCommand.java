@@ -9,6 +9,7 @@ import io.curvefs.client.file.writeback.journal.JournalSet;
 import io.curvefs.client.mount.MountPointOperations;
 import io.curvefs.client.mount.MountSupervisor;
 import io.curvefs.client.process.ProcessExitWaiter;
+import io.curvefs.client.state.MountState.UnsavedData;
 import io.curvefs.client.text.TerminalEscaper;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -18,7 +19,6 @@ import java.util.Optional;
 import java.util.StringJoiner;
 import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
-import java.util.function.LongSupplier;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -105,8 +105,8 @@ public final class UmountCommand implements Callable<Integer> {
           absolute,
           "its process was dead, so any data that it had not flushed is lost. If it had a write-back journal, mount again on this host to upload it");
     }
-    LongSupplier losses = worker.map(MountProcessFinder::lossCounter).orElse(() -> 0);
-    long earlierLosses = losses.getAsLong();
+    UnsavedData unsaved = worker.map(MountProcessFinder::unsavedData).orElse(UnsavedData.UNKNOWN);
+    long earlierLosses = unsaved.losses().getAsLong();
     Optional<ProcessHandle> process = worker.map(MountSupervisor::orSelf);
     permanentFailure = MountControlClient.of(mounted).permanentFailure();
     Optional<MountControlClient.BacklogStatus> staged = journalStatus(absolute);
@@ -128,6 +128,7 @@ public final class UmountCommand implements Callable<Integer> {
     }
     if (lazy) {
       if (detach(absolute, process)) {
+        reportLosses(absolute, earlierLosses, unsaved.losses().getAsLong() > earlierLosses);
         return 0;
       }
     } else {
@@ -145,16 +146,23 @@ public final class UmountCommand implements Callable<Integer> {
       await(mounted, process.get(), SECONDS_MAX);
     }
     reportRemainingData(absolute, journals);
-    if (losses.getAsLong() > earlierLosses) {
+    long losses = unsaved.losses().getAsLong();
+    reportLosses(
+        absolute, earlierLosses, losses > earlierLosses || unsaved.hasDirtyFiles().getAsBoolean());
+    return 0;
+  }
+
+  private static void reportLosses(Path mountPoint, long earlier, boolean hasNew)
+      throws UnsavedDataException {
+    if (hasNew) {
       throw new UnsavedDataException(
-          absolute,
-          "it could not save some data that was written without fsync or msync: its log has the cause");
+          mountPoint,
+          "it could not save some data that was written without fsync or msync: see its log");
     }
-    if (earlierLosses > 0) {
+    if (earlier > 0) {
       System.err.println(
           "curvefs: warning: the mount had lost unflushed data earlier: its log names the files");
     }
-    return 0;
   }
 
   /**

@@ -12,6 +12,7 @@ import io.curvefs.client.control.MountTable;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.OnBuckets;
 import io.curvefs.e2e.fixture.Python;
@@ -174,6 +175,28 @@ class CrashTest {
 
     assertThat(mount.tryUnmount().ok().err()).contains("had lost unflushed data earlier");
     assertThat(impatient.tryUnmount().ok().err()).doesNotContain("lost");
+  }
+
+  @Test
+  @OnBuckets("on volumes, a write may reach its blocks at once")
+  void umount_fails_if_the_worker_is_killed_while_it_saves_its_last_data() {
+    Mount lone = cluster.mount("crashes", "norestart");
+    ProcessHandle worker = ProcessHandle.of(lone.pid()).orElseThrow();
+    cluster.s3().signal("STOP");
+    try (Python program = new Python("import os\n")) {
+      program.run(
+          "_ = os.write(os.open('%s', os.O_WRONLY | os.O_CREAT), b'lost')"
+              .formatted(lone.path("interrupted")));
+      CompletableFuture<Shell.Result> unmounted =
+          CompletableFuture.supplyAsync(
+              () -> InProcessCommand.curvefs("umount", "--lazy", lone.root()));
+      Await.until("the unmount", Duration.ofMinutes(1), () -> !lone.isMounted());
+      worker.destroyForcibly();
+
+      assertThat(unmounted.join().err()).contains("is unmounted, but it could not save");
+    } finally {
+      cluster.s3().signal("CONT");
+    }
   }
 
   @Test

@@ -214,7 +214,9 @@ public final class MountProcess implements AutoCloseable {
     }
     succession.end();
     vfs.refuseWrites();
-    succession.state().runLastFlush(finalFlush::run);
+    if (!finalFlush.run()) {
+      succession.state().markLostData();
+    }
     // Stop warmup first, so that it does not compete with the uploads and the next mount can resume
     // its jobs.
     resources.closeEarly(warmup);

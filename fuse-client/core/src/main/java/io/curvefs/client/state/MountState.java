@@ -227,32 +227,26 @@ public final class MountState {
   }
 
   /** Records that data which a write had accepted is lost. */
-  public void markLostData() {
-    addLosses(1);
+  public synchronized void markLostData() {
+    store.set(0, LOST_DATA_WORD, store.get(0, LOST_DATA_WORD) + 1);
   }
 
   /**
-   * Runs the mount's last flush. It counts as a loss until it has succeeded, in case this worker is
-   * killed.
+   * What another process can learn of a mount's unsaved data, also after the worker has exited.
+   *
+   * @param losses how often the mount has lost data
+   * @param hasDirtyFiles whether it has data that would be lost with its worker
    */
-  public void runLastFlush(BooleanSupplier flush) {
-    addLosses(1);
-    if (flush.getAsBoolean()) {
-      addLosses(-1);
+  public record UnsavedData(LongSupplier losses, BooleanSupplier hasDirtyFiles) {
+    public static final UnsavedData UNKNOWN = new UnsavedData(() -> 0, () -> false);
+
+    /** Maps the state of a running worker. */
+    public static UnsavedData in(Path file) throws IOException {
+      RecordStore store = storeIn(file);
+      return new UnsavedData(
+          () -> store.get(0, LOST_DATA_WORD),
+          () -> store.slotsWith(RecordKind.DIRTY_FILE.code).findAny().isPresent());
     }
-  }
-
-  private synchronized void addLosses(int count) {
-    store.set(0, LOST_DATA_WORD, store.get(0, LOST_DATA_WORD) + count);
-  }
-
-  /**
-   * Maps the state of a running worker, and returns a counter of its losses of data. That works
-   * also after the worker has exited.
-   */
-  public static LongSupplier lossCounterIn(Path file) throws IOException {
-    RecordStore store = storeIn(file);
-    return () -> store.get(0, LOST_DATA_WORD);
   }
 
   /** Whether any worker of this mount has lost data. */
