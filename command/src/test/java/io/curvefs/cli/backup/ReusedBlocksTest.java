@@ -36,6 +36,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.SplittableRandom;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -378,9 +379,13 @@ class ReusedBlocksTest {
 
   /** Waits until df shows so much. */
   private void awaitUsed(int mebibytes) throws Exception {
+    long deadline = System.nanoTime() + TimeUnit.MINUTES.toNanos(2);
     cluster.<Exception>inHaste(
         () -> {
           while (UsageAggregator.of(mount.meta, "default").bytes() != (long) mebibytes * MIB) {
+            if (System.nanoTime() - deadline > 0) {
+              throw new AssertionError("the space is not freed: " + cluster.checkSpace(NAME));
+            }
             mount.contents.discardSoon();
             Thread.sleep(100);
           }
