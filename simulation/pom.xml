@@ -28,7 +28,19 @@
     </testResources>
   </build>
   <profiles>
-    <!-- These tests never wait. They run beside the first ones of end-to-end, which leave about one core idle. -->
-    <profile><id>together</id><properties><test.forks>1</test.forks></properties></profile>
+    <!-- These tests never wait, and have no deadlines in real time. They run beside those of end-to-end, in the time that
+         those leave idle: .ci/fork/bin/java lowers their priority. -->
+    <profile>
+      <id>together</id>
+      <properties><test.forks>1</test.forks></properties>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId><artifactId>maven-surefire-plugin</artifactId>
+            <configuration><environmentVariables><TEST_NICENESS>7</TEST_NICENESS></environmentVariables></configuration>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
   </profiles>
 </project>

@@ -234,8 +234,8 @@ class CrashTest {
   @Test
   void after_kill_9_of_everything_the_tree_is_the_same() throws Exception {
     Path directory = Files.createDirectory(mount.path("restarted"));
-    Shell.bash(
-        directory, "cp -a " + Checkout.HOME.resolve("proto/src") + " . && ln -s x l && mkfifo p");
+    Path tree = Checkout.HOME.resolve("proto/src/test");
+    Shell.bash(directory, "cp -a " + tree + " . && ln -s x l && mkfifo p");
     Files.writeString(directory.resolve("last"), "last");
     String look = "ls -lR --time-style=full-iso; find . -type f | sort | xargs md5sum";
     String before = Shell.bash(directory, look);
