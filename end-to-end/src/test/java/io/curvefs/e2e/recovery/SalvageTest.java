@@ -57,8 +57,8 @@ class SalvageTest {
       Mount fast = cluster.mount("fast", "cache_size=0");
       Shell.bash(train.root(), FILL);
       Shell.bash(fast.root(), FILL);
-      // Without a trash, a late deletion of the file could need a damaged row, which ends the
-      // server.
+      // Only this file system has a trash. On the other one, the file would be deleted in the
+      // background, and the server exits if that deletion reads a damaged row.
       Shell.bash(train.root(), "head -c 200001 /dev/urandom > trashed; rm trashed");
       cluster.run(line("quota", "set", "train", "/data", "--bytes", "1G")).ok();
       curvefs("snapshot", "create", train.path("data/0"), "first").ok();

@@ -232,7 +232,7 @@ public final class MountState {
   }
 
   /**
-   * What another process can learn of a mount's unsaved data, also after the worker has exited.
+   * A view of a mount's unsaved data for other processes. It stays valid after the worker exits.
    *
    * @param losses how often the mount has lost data
    * @param hasDirtyFiles whether it has data that would be lost with its worker

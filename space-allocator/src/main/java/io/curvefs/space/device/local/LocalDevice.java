@@ -65,7 +65,7 @@ public final class LocalDevice implements BlockDevice {
             0x01021994L, // tmpfs
             0x858458f6L); // ramfs
 
-    /** More than a struct statfs, whose first word is the type. */
+    /** The buffer is larger than a struct statfs, whose first word is the type. */
     private static final int STATFS_WORDS = 32;
 
     /** Uses the page cache only if no other host can write to the file. */
