@@ -6,14 +6,17 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.common.primitives.Bytes;
 import io.curvefs.client.pagecache.PageCacheContract.Flags;
+import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.simulation.pagecache.ScriptedHosts.Host;
+import io.curvefs.simulation.pagecache.ScriptedHosts.Storage;
 import io.curvefs.slice.ChunkLayout;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Tag;
-import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 
 /** Another host's record comes before appends that this host reads at their provisional offsets. */
 @Tag("extended")
@@ -28,21 +31,25 @@ class MovedAppendsTest {
   private final byte[] second = filled(3, 100);
   private final byte[] foreign = filled(4, 10);
 
-  @Test
-  void a_read_during_which_the_first_append_moves_does_not_cover_it_with_the_second() {
+  /** With write-back, the mount learns of the commit from a stat, because the response is late. */
+  @ParameterizedTest
+  @EnumSource(names = {"BUCKET", "WRITE_BACK"})
+  void a_read_during_which_the_first_append_moves_does_not_cover_it_with_the_second(
+      Storage storage) {
     ScriptedHosts.run(
         hosts -> {
           Descriptor other = hosts.add().open(hosts.file, Flags.O_WRONLY_APPEND);
           other.ftruncate(OFFSET);
           writeAndSync(other, 0, start);
-          Host host = hosts.add();
+          Host host = hosts.add(storage);
           SimulatedProcess process = host.mount().process();
           hosts.settle();
           CompletableFuture<Void> extentsArrive = new CompletableFuture<>();
           host.mount()
               .traffic()
               .holdResponses(
-                  request -> request instanceof ReadRequest read && read.hasGetChunks(),
+                  request ->
+                      request instanceof ReadRequest read && read.getGetChunks().getFirst() > 0,
                   extentsArrive);
           Descriptor log = host.open(hosts.file, Flags.O_RDWR_APPEND);
           CompletableFuture<Void> uploads = hosts.cluster.bucket().stallPutsOf(process);
@@ -62,7 +69,17 @@ class MovedAppendsTest {
           hosts.cluster.pause(STEP);
           process.spawn(() -> writeAndSync(other, 0, foreign));
           hosts.cluster.pause(STEP);
+          if (storage == Storage.WRITE_BACK) {
+            host.mount()
+                .traffic()
+                .holdResponses(
+                    request -> request instanceof MutateRequest mutate && mutate.hasCommit(),
+                    process.completeOnTimeout(
+                        new CompletableFuture<>(), true, Duration.ofSeconds(20)));
+          }
           uploads.complete(null);
+          hosts.cluster.pause(STEP);
+          process.spawn(() -> hosts.statAtLeader(host));
           hosts.cluster.pause(STEP);
           assertThat(read).isNotDone();
           extentsArrive.complete(null);

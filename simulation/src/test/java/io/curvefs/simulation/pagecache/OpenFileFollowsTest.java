@@ -11,7 +11,6 @@ import io.curvefs.client.pagecache.PageCacheContract.Flags;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.KeepOpenRequest;
-import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.simulation.MountTraffic;
@@ -37,53 +36,6 @@ import org.junit.jupiter.params.provider.ValueSource;
 class OpenFileFollowsTest {
   private static final Duration PROMPTLY = Duration.ofSeconds(1);
   private static final Duration A_FEW_SECONDS = Duration.ofSeconds(4);
-
-  @Test
-  void a_sync_waits_for_readers_although_its_mark_is_answered_before_its_commit() {
-    ScriptedHosts.run(
-        hosts -> {
-          Host writer = hosts.add(Storage.WRITE_BACK);
-          Host reader = hosts.add();
-          Descriptor written = hosts.fill(writer, 1);
-          Descriptor read = hosts.openAndRead(reader, hosts.file);
-          hosts.settle();
-          CompletableFuture<Boolean> answered = new CompletableFuture<>();
-          CompletableFuture<Boolean> acknowledged = new CompletableFuture<>();
-          writer
-              .mount()
-              .traffic()
-              .holdResponses(
-                  request -> request instanceof MutateRequest mutate && mutate.hasCommit(),
-                  answered);
-          reader
-              .mount()
-              .traffic()
-              .holdRequests(
-                  request ->
-                      request instanceof KeepOpenRequest report
-                          && report.getAcknowledgedNoticesCount() > 0,
-                  acknowledged);
-          var unused =
-              reader.mount().process().completeOnTimeout(acknowledged, true, Duration.ofSeconds(7));
-          CompletableFuture<Boolean> marks =
-              writer
-                  .mount()
-                  .process()
-                  .completeOnTimeout(new CompletableFuture<>(), true, Duration.ofSeconds(4));
-          writer
-              .mount()
-              .traffic()
-              .holdRequests(
-                  request -> request instanceof MutateRequest mutate && mutate.hasMarkPending(),
-                  marks);
-
-          writeAndSync(written, 0, filled(2, PAGE));
-
-          assertThat(acknowledged).isDone();
-          assertThat(read.sendfile(0, PAGE)).isEqualTo(filled(2, PAGE));
-          answered.complete(true);
-        });
-  }
 
   @Test
   void a_dead_watcher_of_several_files_delays_the_writer_once_for_a_lease() {

@@ -3,9 +3,11 @@ package io.curvefs.simulation.pagecache;
 import static io.curvefs.simulation.pagecache.KernelInode.PAGE;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.ServedData;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.pagecache.PageCacheContract.Flags;
 import io.curvefs.id.InodeId;
@@ -157,6 +159,12 @@ final class ScriptedHosts {
   /** Returns the data of the file, which must be open on the host. */
   FileIo dataOf(Host host) {
     return Objects.requireNonNull(dataMounts.get(host.mount).data().find(file));
+  }
+
+  /** Returns the attributes of the open file as a stat does that finds none in a cache. */
+  @CanIgnoreReturnValue
+  Attributes statAtLeader(Host host) throws IOException {
+    return dataOf(host).withUncommitted(() -> host.mount.namespace().freshAttributes(file));
   }
 
   void forgetServedData(Host host) throws IOException {

@@ -30,6 +30,7 @@ public final class JournaledWrites {
 
   private final UncommittedFileWrites file;
   private final ObjectIoContext store;
+  private final InodeId inode;
   private final FileExtentCache chunks;
   private final FileWriteLock lock;
   private final WriteOverlay overlay;
@@ -53,11 +54,13 @@ public final class JournaledWrites {
 
   JournaledWrites(
       ObjectIoContext store,
+      InodeId inode,
       FileExtentCache chunks,
       UncommittedFileWrites file,
       FileJournal journal) {
     this.file = file;
     this.store = store;
+    this.inode = inode;
     this.chunks = chunks;
     this.lock = file.lock;
     this.overlay = file.overlay();
@@ -265,7 +268,7 @@ public final class JournaledWrites {
       mark.setWrittenExactly(mark.getWrittenCount() > 0 && !written.isWidened());
       CommitBases bases = CommitBases.of(notFinalUpTo(last));
       if (!bases.chunks().isEmpty()) {
-        List<Long> own = store.ownWriters(new InodeId(mark.getInode()), pending.journaledPrefix());
+        List<Long> own = store.ownWriters(inode, pending.journaledPrefix());
         bases.spans(overlay.served, own).ifPresent(mark::setServed);
       }
       for (PendingBlock block : pending.journaledPrefix()) {
@@ -308,6 +311,7 @@ public final class JournaledWrites {
   public void marked(PendingBlock last, Attributes after) {
     synchronized (lock) {
       JournalPosition at = last.position();
+      assumeNoticeOfSent(pending.journaledPrefix());
       marks.add(at.writer(), at.sequence(), after);
       marksSet++;
       List<PendingBlock> covered = notFinalUpTo(last);
@@ -320,6 +324,16 @@ public final class JournaledWrites {
         overlay.served.onMarked(covered, after.dataVersion());
       }
       covered.forEach(PendingBlock::marked);
+    }
+  }
+
+  /**
+   * Must be called before a sync stops waiting for blocks without the response to their commit.
+   * That commit may have been applied before any mark, and only its response names its notice.
+   */
+  private void assumeNoticeOfSent(List<PendingBlock> blocks) {
+    if (blocks.stream().anyMatch(block -> block.wasSent() && !marks.cover(block))) {
+      store.meta().sentNotices().assume(inode);
     }
   }
 
@@ -349,7 +363,8 @@ public final class JournaledWrites {
       covered = covered.subList(0, count);
       if (!covered.isEmpty()) {
         chunks.requireVersion(file.getDataVersion());
-        chunks.invalidate();
+        invalidateAfterCommitOf(covered);
+        assumeNoticeOfSent(covered);
         truncated(covered);
       } else if (hasEndedMark(Attributes.of(file))) { // false if the inode predates a newer mark
         // A mark has ended without raising the watermark, so the metadata was restored from a
@@ -536,15 +551,18 @@ public final class JournaledWrites {
       List<PendingBlock> toUpload =
           order.isRecovering() ? pending.inState(BlockState.JOURNALED) : renamed;
       order.endDoubt();
-      if (committed.stream().anyMatch(PendingBlock::isAppend)) {
-        // The metaserver has chosen the offsets of those appends, and this mount does not know
-        // them.
-        chunks.lost();
-      } else if (!committed.isEmpty()) {
-        chunks.invalidate();
-      }
+      invalidateAfterCommitOf(committed);
       file.onBlocksRemoved();
       return toUpload;
+    }
+  }
+
+  /** Invalidates the caches for blocks that may have been committed without a response. */
+  private void invalidateAfterCommitOf(List<PendingBlock> blocks) {
+    if (blocks.stream().anyMatch(PendingBlock::isAppend)) {
+      chunks.lost(); // the metaserver has chosen their offsets, and this mount does not know them
+    } else if (!blocks.isEmpty()) {
+      chunks.invalidate();
     }
   }
 }

@@ -154,7 +154,7 @@ public final class UncommittedFileWrites {
   /** Makes later blocks go through a journal. */
   public JournaledWrites setJournal(FileJournal fileJournal) {
     synchronized (lock) {
-      journaled = new JournaledWrites(store, chunks, this, fileJournal);
+      journaled = new JournaledWrites(store, inode, chunks, this, fileJournal);
       return journaled;
     }
   }

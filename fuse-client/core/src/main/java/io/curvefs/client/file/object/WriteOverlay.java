@@ -74,8 +74,8 @@ public final class WriteOverlay {
   private boolean hasMovedAppends;
 
   /**
-   * How often appends were committed at another offset than their provisional one, or at an unknown
-   * one.
+   * How often appends were committed at another offset than their provisional one, or were removed
+   * without the response to a commit.
    */
   private long possibleMoves;
 
@@ -292,7 +292,7 @@ public final class WriteOverlay {
    */
   void remove(List<PendingBlock> blocks, BlockState last) {
     assert Thread.holdsLock(lock);
-    if (last == BlockState.COMMITTED && blocks.stream().anyMatch(PendingBlock::isAppend)) {
+    if (blocks.stream().anyMatch(PendingBlock::isAppend)) {
       possibleMoves++;
     }
     pending.remove(blocks, last, store.buffer());

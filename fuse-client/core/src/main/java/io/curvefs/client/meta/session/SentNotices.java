@@ -39,22 +39,11 @@ public final class SentNotices {
    */
   void record(MutateRequestOrBuilder request, @Nullable MutateReply reply) {
     long inode = ContentChanges.inodeOf(request);
-    if (inode != 0
-        && (reply == null || reply.getChangedBefore() || isOvertakenMark(request, reply))) {
+    if (inode != 0 && (reply == null || reply.getChangedBefore())) {
       assume(new InodeId(inode));
     } else if (inode != 0 && reply != null && reply.getNotice() != 0) {
       add(new InodeId(inode), reply.getNotice());
     }
-  }
-
-  /**
-   * Whether a mark has found its blocks committed. The response to that commit, with its notice,
-   * may not have arrived yet.
-   */
-  private static boolean isOvertakenMark(MutateRequestOrBuilder request, MutateReply reply) {
-    long writer = request.getMarkPending().getWrite().getWriter();
-    return request.hasMarkPending()
-        && reply.getInode().getPendingList().stream().noneMatch(mark -> mark.getWriter() == writer);
   }
 
   /** Records that a file may have notices whose number is not known. */
