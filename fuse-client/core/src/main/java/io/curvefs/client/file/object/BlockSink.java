@@ -46,7 +46,8 @@ public interface BlockSink {
 
   /**
    * Drops the blocks that the given attributes show to be obsolete, for example because another
-   * mount has truncated the file. Returns whether any data was dropped.
+   * mount has truncated the file. Returns whether the pending data may have changed, in which case
+   * the caller must ask again.
    */
   @CanIgnoreReturnValue
   boolean dropObsolete(Attributes file) throws ErrorCodeException;

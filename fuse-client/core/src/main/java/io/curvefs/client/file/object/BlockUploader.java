@@ -17,6 +17,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Map;
+import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -163,7 +164,7 @@ public final class BlockUploader implements BlockSink {
   }
 
   @Override
-  public void awaitCommitted() throws IOException {
+  public void awaitCommitted() throws ErrorCodeException {
     try {
       commitAll();
     } finally {
@@ -197,7 +198,10 @@ public final class BlockUploader implements BlockSink {
     awaitPredecessors();
     SessionId session = awaitSession();
     try {
-      dropIfOvertaken(Long.MAX_VALUE);
+      StrandedWrites stranded = state.strandedBefore(Long.MAX_VALUE);
+      if (stranded != null && !state.hasOpenRequest()) {
+        dropIfOvertaken(stranded);
+      }
     } catch (ErrorCodeException e) {
       planner.backOff();
       throw e;
@@ -360,28 +364,45 @@ public final class BlockUploader implements BlockSink {
 
   @Override
   public boolean dropObsolete(Attributes file) throws ErrorCodeException {
-    return state.isLate()
-        ? !state.hasOpenRequest() && dropLate(file.dataVersion())
-        : dropIfOvertaken(file.dataVersion());
+    long version = file.dataVersion();
+    StrandedWrites stranded = state.strandedBefore(version);
+    if (state.hasOpenRequest()) {
+      if (stranded != null) {
+        awaitStrandedRequests(version);
+      }
+      return stranded != null;
+    }
+    return state.isLate() ? dropLate(version) : stranded != null && dropIfOvertaken(stranded);
+  }
+
+  /** Stranded writes can be neither dropped nor served while a request's outcome is unknown. */
+  private void awaitStrandedRequests(long version) throws ErrorCodeException {
+    try {
+      awaitCommitted();
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() == ErrorCode.EINTR) {
+        throw e;
+      }
+      if (state.hasStrandedRequestBefore(version)) {
+        throw new ErrorCodeException(
+            ErrorCode.EIO,
+            "the outcome of a commit from before a lost session is unknown: " + e.getMessage());
+      }
+    }
+    state.awaitStrandedRequestsBefore(version); // such as a merge that follows the commit
   }
 
   /**
-   * Drops {@link StrandedWrites} that would replace newer data, and returns whether it did.
-   *
-   * @param version no request is sent if they have been compared up to this data version
+   * Returns whether the writes may replace newer data. They are then dropped, unless a request has
+   * overlapped the comparison.
    */
   @CanIgnoreReturnValue
-  private boolean dropIfOvertaken(long version) throws ErrorCodeException {
-    StrandedWrites stranded = state.stranded();
-    boolean hasDropped =
-        stranded != null
-            && stranded.version() < version
-            && !state.hasOpenRequest()
-            && state.onCompared(stranded, stranded.versionIfUntouched(store.meta(), inode));
-    if (hasDropped) {
+  private boolean dropIfOvertaken(StrandedWrites stranded) throws ErrorCodeException {
+    OptionalLong untouched = stranded.versionIfUntouched(store.meta(), inode);
+    if (state.onCompared(stranded, untouched)) {
       StrandedWrites.logDropped(inode, state.writers());
     }
-    return hasDropped;
+    return untouched.isEmpty();
   }
 
   /**

@@ -18,7 +18,6 @@ import io.curvefs.client.file.cached.CachedBlockReader;
 import io.curvefs.client.file.cached.MountReadAhead;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
-import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChunkExtents;
@@ -452,9 +451,7 @@ public final class ObjectBackedFileIo implements FileIo {
     WriteOverlay.UncommittedChanges uncommitted = overlay.uncommitted();
     Attributes attributes = committed.get();
     if (uncommitted != null
-        && (uploader.dropObsolete(attributes)
-            || awaitStrandedCommit(attributes)
-            || hasShrunk(uncommitted, attributes))) {
+        && (uploader.dropObsolete(attributes) || hasShrunk(uncommitted, attributes))) {
       return withUncommitted(committed);
     }
     return uncommitted == null
@@ -464,26 +461,6 @@ public final class ObjectBackedFileIo implements FileIo {
             uncommitted.mtime(),
             uncommitted.changed(),
             uncommitted.attributes());
-  }
-
-  /**
-   * Waits for the commit of {@link StrandedWrites} that may hide a change in the given version.
-   * They cannot be dropped while its outcome is unknown. Returns whether it is known now.
-   */
-  private boolean awaitStrandedCommit(Attributes committed) throws ErrorCodeException {
-    if (!written.hasStrandedCommitBefore(committed.dataVersion())) {
-      return false;
-    }
-    try {
-      uploader.awaitCommitted();
-    } catch (IOException e) {
-      if (written.hasStrandedCommitBefore(committed.dataVersion())) {
-        throw new ErrorCodeException(
-            ErrorCode.EIO,
-            "the outcome of a commit from before a lost session is unknown: " + e.getMessage());
-      }
-    }
-    return !written.hasStrandedCommitBefore(committed.dataVersion());
   }
 
   private long lengthWithAppends(Attributes committed) {

@@ -586,11 +586,26 @@ public final class UncommittedFileWrites {
     }
   }
 
-  /** Whether a request is open for stranded writes that were not compared up to a data version. */
-  boolean hasStrandedCommitBefore(long version) {
+  /** Returns the stranded writes, unless they have been compared up to a data version. */
+  @Nullable StrandedWrites strandedBefore(long version) {
+    StrandedWrites stranded = stranded();
+    return stranded != null && stranded.version() < version ? stranded : null;
+  }
+
+  /** Whether an open request keeps {@link #strandedBefore} from being compared. */
+  boolean hasStrandedRequestBefore(long version) {
     synchronized (lock) {
-      StrandedWrites stranded = hasOpenRequest() ? stranded() : null;
-      return stranded != null && stranded.version() < version;
+      return hasOpenRequest() && strandedBefore(version) != null;
+    }
+  }
+
+  /** Waits for the end of such requests, but sends none. */
+  void awaitStrandedRequestsBefore(long version) throws ErrorCodeException {
+    synchronized (lock) {
+      long deadline = lock.stallDeadline();
+      while (hasStrandedRequestBefore(version)) {
+        lock.awaitChange(deadline);
+      }
     }
   }
 
