@@ -5,9 +5,14 @@ import static io.curvefs.simulation.pagecache.ScriptedHosts.writeAndSync;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.MessageLite;
+import io.curvefs.client.file.FileIo;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.pagecache.PageCacheContract.Flags;
 import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.simulation.MountTraffic;
 import io.curvefs.simulation.pagecache.ScriptedHosts.Host;
 import io.curvefs.simulation.pagecache.ScriptedHosts.Storage;
 import java.time.Duration;
@@ -43,16 +48,15 @@ class OvertakenSyncTest {
 
     /** Returns the future that releases the reader's acknowledgements. */
     CompletableFuture<Boolean> delayResponsesAndAcknowledgements() {
-      writer
-          .mount()
-          .traffic()
-          .holdResponses(
-              request -> request instanceof MutateRequest mutate && mutate.hasCommit(),
-              after(writer, 20));
+      writer.mount().traffic().holdResponses(OvertakenSyncTest::commits, after(writer, 20));
       CompletableFuture<Boolean> acknowledged = after(reader, 7);
       reader.mount().traffic().holdRequests(OvertakenSyncTest::acknowledges, acknowledged);
       return acknowledged;
     }
+  }
+
+  private static boolean commits(MessageLite request) {
+    return request instanceof MutateRequest mutate && mutate.hasCommit();
   }
 
   private static boolean acknowledges(MessageLite request) {
@@ -132,6 +136,48 @@ class OvertakenSyncTest {
 
           assertThat(acknowledged).isDone();
           assertThat(file.read.sendfile(5 * PART, PAGE)).isEqualTo(filled(3, PAGE));
+        });
+  }
+
+  @Test
+  void a_slow_stat_that_finds_later_data_committed_includes_it() {
+    ScriptedHosts.run(
+        hosts -> {
+          Host writer = hosts.add(Storage.WRITE_BACK);
+          MountTraffic traffic = writer.mount().traffic();
+          Descriptor written = writer.open(hosts.file, Flags.O_RDWR);
+          hosts.settle();
+          CompletableFuture<Void> uploads =
+              hosts.cluster.bucket().stallPutsOf(writer.mount().process());
+          writeAndSync(written, 0, filled(1, PART));
+          FileIo data = hosts.dataOf(writer);
+          written.pwrite(PART, filled(2, PART));
+          data.makeDurable(); // is committed separately, because it may need a merge
+          CompletableFuture<Boolean> firstAnswered = new CompletableFuture<>();
+          traffic.holdResponses(OvertakenSyncTest::commits, firstAnswered);
+          uploads.complete(null);
+          NamespaceClient namespace = writer.mount().namespace();
+          while (namespace.freshAttributes(hosts.file).length() < PART) {
+            hosts.cluster.pause(Duration.ofMillis(10));
+          }
+          CompletableFuture<Boolean> watermarksRead = new CompletableFuture<>();
+          traffic.holdRequests(
+              request -> request instanceof ReadRequest read && read.hasGetChunks(),
+              watermarksRead);
+          CompletableFuture<Attributes> stat =
+              hosts.cluster.start(
+                  writer.mount().process(),
+                  () -> data.withUncommitted(() -> namespace.lastKnown(hosts.file)));
+          hosts.settle();
+          traffic.holdResponses(OvertakenSyncTest::commits, after(writer, 20));
+          firstAnswered.complete(true);
+          hosts.settle();
+          assertThat(stat).isNotDone();
+
+          watermarksRead.complete(true);
+
+          assertThat(hosts.cluster.await(stat).length()).isEqualTo(2 * PART);
+          assertThat(data.isDirty()).isFalse();
         });
   }
 }

@@ -544,6 +544,7 @@ public final class JournaledWrites {
   public List<PendingBlock> reconciled(
       List<PendingBlock> committed, Map<PendingBlock, PendingBlock> replacements) {
     synchronized (lock) {
+      assumeNoticeOfSent(committed);
       overlay.remove(committed, BlockState.COMMITTED);
       List<PendingBlock> renamed = overlay.replace(replacements);
       renamed.forEach(journal::rename);

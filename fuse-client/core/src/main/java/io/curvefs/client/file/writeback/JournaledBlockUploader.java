@@ -311,8 +311,9 @@ final class JournaledBlockUploader
       return false;
     }
     // A missing mark does not prove that the blocks are obsolete. Only the watermarks do.
+    // The inode is cached, because readers need its length once the blocks are removed.
     List<PendingBlock> covered =
-        journaled.removeCovered(store.meta().reads().chunks(inode, 0, 1).getInodes(0));
+        journaled.removeCovered(store.namespace().chunks(inode, 0, 1).getInodes(0));
     dropFromJournal(covered);
     scheduleCommitIfDue();
     return !covered.isEmpty();
